@@ -206,7 +206,8 @@ fn end(error: &Error) -> End {
 }
 
 async fn over_etcd_api(node: Node, watch_options: WatchOptions, sender: StreamSender<Result<Update, End>>) {
-    let options = etcd_api::Options { progress_interval: watch_options.progress_interval };
+    let options =
+        etcd_api::Options { progress_interval: watch_options.progress_interval, ..Default::default() };
     let mut client = WatchClient::new(etcd_api::routes(node.clone(), options));
     let Ok(responses) = client.watch(requests(&watch_options)).await else {
         sender.send(Err(End::Lost)).await;

@@ -11,7 +11,16 @@ const SMALL_MAX: usize = 64 * 1024;
 /// Copies of a message that a write keeps at once: as received, as a command, in the log, and for the peers.
 const COPIES: usize = 4;
 
-/// Connection of a client, as an extension of its requests.
+/// What a listener knows of a connection, as an extension of its requests.
+#[derive(Clone, Debug)]
+pub(crate) struct ConnectionInfo {
+    /// `None` on a listener without a memory budget.
+    pub(crate) client: Option<Client>,
+    /// The Common Name of the client's certificate. It is empty without a certificate.
+    pub(crate) certificate_name: Arc<str>,
+}
+
+/// Memory of a client's connection.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     pub(crate) connection: Arc<ConnectionMemory>,

@@ -45,7 +45,7 @@ impl Embedded {
 
     async fn time_to_live(&self, id: LeaseId, keys: bool) -> Result<LeaseTimeToLive> {
         let remaining = self.node.lease_time_to_live(id.get()).await.map_err(storage_error)?;
-        let keys = if keys { self.node.lease_keys(id.get()) } else { Vec::new() };
+        let keys = if keys { self.node.lease_keys(id.get()).map_err(storage_error)? } else { Vec::new() };
         Ok(LeaseTimeToLive {
             id,
             granted: seconds(remaining.granted),

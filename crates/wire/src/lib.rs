@@ -22,7 +22,7 @@ pub mod mvccpb {
     include!("generated/mvccpb.rs");
 }
 
-/// Permissions of etcd roles.
+/// Users, roles and permissions of etcd.
 pub mod authpb {
     include!("generated/authpb.rs");
 }
@@ -68,5 +68,10 @@ pub mod pintle {
     /// Scans of all keys.
     pub mod scan {
         include!("generated/pintle.scan.rs");
+    }
+
+    /// Tenants, and the state of users and roles.
+    pub mod tenants {
+        include!("generated/pintle.tenants.rs");
     }
 }

@@ -282,7 +282,11 @@ impl StorageArgs {
     }
 
     pub(super) fn service_options(&self) -> etcd_api::Options {
-        etcd_api::Options { progress_interval: self.watch_progress_notify_interval }
+        etcd_api::Options {
+            progress_interval: self.watch_progress_notify_interval,
+            has_certificate_users: self.client_cert_auth,
+            ..Default::default()
+        }
     }
 }
 

@@ -96,6 +96,7 @@ impl BackupBuilder {
             compacted: revision,
             cluster_version: 0,
             membership: None,
+            rights: Default::default(),
         };
         let mut leases = Vec::new();
         for (id, ttl) in &self.leases {

@@ -227,6 +227,7 @@ fn metadata(
         compacted: if options.mark_compacted { revision } else { old.compacted },
         cluster_version: old.cluster_version,
         membership: Some((raft_state.entry_id, raft_state.membership.clone())),
+        rights: old.rights.clone(),
     })
 }
 

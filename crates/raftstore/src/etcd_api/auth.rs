@@ -1,184 +1,222 @@
-//! Users and roles. Pintle has none: client certificates decide who may connect. Requests get the responses of an etcd
-//! without authentication enabled, so that clients with a user name and password continue without them.
+//! The Auth service, and the Tenants service, which extends etcd's API.
 
 use super::Service;
-use pintle_wire::etcdserverpb::ResponseHeader;
+use super::interceptor::{Needs, wants_leader};
+use crate::node::NodeError;
+use crate::state_machine::auth::{AuthError, ROOT, Rights};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use pintle_wire::authpb::permission::Type;
+use pintle_wire::authpb::{Permission, User};
 use pintle_wire::etcdserverpb::auth_server::Auth;
-use pintle_wire::etcdserverpb::{
-    AuthDisableRequest, AuthDisableResponse, AuthEnableRequest, AuthEnableResponse, AuthRoleAddRequest,
-    AuthRoleAddResponse, AuthRoleDeleteRequest, AuthRoleDeleteResponse, AuthRoleGetRequest,
-    AuthRoleGetResponse, AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse,
-    AuthRoleListRequest, AuthRoleListResponse, AuthRoleRevokePermissionRequest,
-    AuthRoleRevokePermissionResponse, AuthStatusRequest, AuthStatusResponse, AuthUserAddRequest,
-    AuthUserAddResponse, AuthUserChangePasswordRequest, AuthUserChangePasswordResponse,
-    AuthUserDeleteRequest, AuthUserDeleteResponse, AuthUserGetRequest, AuthUserGetResponse,
-    AuthUserGrantRoleRequest, AuthUserGrantRoleResponse, AuthUserListRequest, AuthUserListResponse,
-    AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, AuthenticateRequest, AuthenticateResponse,
-};
+use pintle_wire::etcdserverpb::{self as pb, ResponseHeader};
+use pintle_wire::pintle::command::auth_change::Change;
+use pintle_wire::pintle::tenants::tenants_server::Tenants;
+use pintle_wire::pintle::tenants::{ChangeRequest, ChangeResponse, GetRequest, GetResponse, change_request};
+use std::sync::Arc;
 use tonic::{Request, Response, Status, async_trait};
 
-/// Revision of the authentication store, which never changes.
-const FIRST_REVISION: u64 = 1;
+type Reply<T> = Result<Response<T>, Status>;
 
 #[async_trait]
 impl Auth for Service {
-    async fn auth_enable(
-        &self,
-        request: Request<AuthEnableRequest>,
-    ) -> Result<Response<AuthEnableResponse>, Status> {
-        self.admit(request)?;
-        Err(Status::failed_precondition("etcdserver: root user does not exist"))
+    async fn auth_enable(&self, request: Request<pb::AuthEnableRequest>) -> Reply<pb::AuthEnableResponse> {
+        let header = self.apply(request, |_| Change::Enabled(true)).await?;
+        Ok(Response::new(pb::AuthEnableResponse { header }))
     }
 
-    async fn auth_disable(
-        &self,
-        request: Request<AuthDisableRequest>,
-    ) -> Result<Response<AuthDisableResponse>, Status> {
-        self.admit(request)?;
-        Ok(Response::new(AuthDisableResponse { header: self.header() }))
+    async fn auth_disable(&self, request: Request<pb::AuthDisableRequest>) -> Reply<pb::AuthDisableResponse> {
+        let header = self.apply(request, |_| Change::Enabled(false)).await?;
+        Ok(Response::new(pb::AuthDisableResponse { header }))
     }
 
-    async fn auth_status(
-        &self,
-        request: Request<AuthStatusRequest>,
-    ) -> Result<Response<AuthStatusResponse>, Status> {
-        self.admit(request)?;
-        Ok(Response::new(AuthStatusResponse {
+    async fn auth_status(&self, request: Request<pb::AuthStatusRequest>) -> Reply<pb::AuthStatusResponse> {
+        let rights = self.read_as_root(request).await?;
+        let auth_revision = rights.state().revision.max(1);
+        Ok(Response::new(pb::AuthStatusResponse {
             header: self.header(),
-            enabled: false,
-            auth_revision: FIRST_REVISION,
+            enabled: rights.is_enabled(),
+            auth_revision,
         }))
     }
 
     async fn authenticate(
         &self,
-        request: Request<AuthenticateRequest>,
-    ) -> Result<Response<AuthenticateResponse>, Status> {
-        self.admit(request)?;
-        Err(Status::failed_precondition("etcdserver: authentication is not enabled"))
+        request: Request<pb::AuthenticateRequest>,
+    ) -> Reply<pb::AuthenticateResponse> {
+        // The request may carry the expired token that it replaces, so its credentials are not read.
+        self.check_admission(wants_leader(request.metadata()))?;
+        let pb::AuthenticateRequest { name, password } = request.into_inner();
+        let token = self.node.log_in(name, password).await?;
+        Ok(Response::new(pb::AuthenticateResponse { header: self.header(), token }))
     }
 
-    async fn user_add(
-        &self,
-        request: Request<AuthUserAddRequest>,
-    ) -> Result<Response<AuthUserAddResponse>, Status> {
-        self.admit(request)?;
-        Err(not_supported())
+    async fn user_add(&self, request: Request<pb::AuthUserAddRequest>) -> Reply<pb::AuthUserAddResponse> {
+        let (node, request) = self.admit(request, Needs::Root).await?;
+        let options = request.options.unwrap_or_default();
+        let mut user = User { name: request.name, options: Some(options), ..User::default() };
+        if !options.no_password {
+            user.password = node.hash_password(request.password, self.options.bcrypt_cost).await?;
+        }
+
+        node.change_rights(Change::AddUser(user)).await?;
+        Ok(Response::new(pb::AuthUserAddResponse { header: self.header() }))
     }
 
-    async fn user_get(
-        &self,
-        request: Request<AuthUserGetRequest>,
-    ) -> Result<Response<AuthUserGetResponse>, Status> {
-        self.admit(request)?;
-        Err(user_not_found())
+    async fn user_get(&self, request: Request<pb::AuthUserGetRequest>) -> Reply<pb::AuthUserGetResponse> {
+        let name = request.get_ref().name.clone();
+        let rights = self.read_rights(request, |_, client| client == name).await?;
+        let user = rights.user(&name).ok_or(NodeError::Auth(AuthError::UserNotFound))?;
+        Ok(Response::new(pb::AuthUserGetResponse { header: self.header(), roles: user.roles.clone() }))
     }
 
-    async fn user_list(
-        &self,
-        request: Request<AuthUserListRequest>,
-    ) -> Result<Response<AuthUserListResponse>, Status> {
-        self.admit(request)?;
-        Ok(Response::new(AuthUserListResponse { header: self.header(), users: Vec::new() }))
+    async fn user_list(&self, request: Request<pb::AuthUserListRequest>) -> Reply<pb::AuthUserListResponse> {
+        let rights = self.read_as_root(request).await?;
+        let users = rights.state().users.iter().map(|user| user.name.clone()).collect();
+        Ok(Response::new(pb::AuthUserListResponse { header: self.header(), users }))
     }
 
     async fn user_delete(
         &self,
-        request: Request<AuthUserDeleteRequest>,
-    ) -> Result<Response<AuthUserDeleteResponse>, Status> {
-        self.admit(request)?;
-        Err(user_not_found())
+        request: Request<pb::AuthUserDeleteRequest>,
+    ) -> Reply<pb::AuthUserDeleteResponse> {
+        let header = self.apply(request, |request| Change::DeleteUser(request.name)).await?;
+        Ok(Response::new(pb::AuthUserDeleteResponse { header }))
     }
 
     async fn user_change_password(
         &self,
-        request: Request<AuthUserChangePasswordRequest>,
-    ) -> Result<Response<AuthUserChangePasswordResponse>, Status> {
-        self.admit(request)?;
-        Err(user_not_found())
+        request: Request<pb::AuthUserChangePasswordRequest>,
+    ) -> Reply<pb::AuthUserChangePasswordResponse> {
+        let (node, request) = self.admit(request, Needs::Root).await?;
+        let password = if request.password.is_empty() {
+            let hash = STANDARD.decode(request.hashed_password);
+            hash.map_err(|_| NodeError::Auth(AuthError::NoPasswordUser))?.into()
+        } else {
+            node.hash_password(request.password, self.options.bcrypt_cost).await?
+        };
+
+        node.change_rights(Change::SetPassword(User { name: request.name, password, ..User::default() }))
+            .await?;
+        Ok(Response::new(pb::AuthUserChangePasswordResponse { header: self.header() }))
     }
 
     async fn user_grant_role(
         &self,
-        request: Request<AuthUserGrantRoleRequest>,
-    ) -> Result<Response<AuthUserGrantRoleResponse>, Status> {
-        self.admit(request)?;
-        Err(user_not_found())
+        request: Request<pb::AuthUserGrantRoleRequest>,
+    ) -> Reply<pb::AuthUserGrantRoleResponse> {
+        let header = self.apply(request, Change::GrantRole).await?;
+        Ok(Response::new(pb::AuthUserGrantRoleResponse { header }))
     }
 
     async fn user_revoke_role(
         &self,
-        request: Request<AuthUserRevokeRoleRequest>,
-    ) -> Result<Response<AuthUserRevokeRoleResponse>, Status> {
-        self.admit(request)?;
-        Err(user_not_found())
+        request: Request<pb::AuthUserRevokeRoleRequest>,
+    ) -> Reply<pb::AuthUserRevokeRoleResponse> {
+        let header = self.apply(request, Change::RevokeRole).await?;
+        Ok(Response::new(pb::AuthUserRevokeRoleResponse { header }))
     }
 
-    async fn role_add(
-        &self,
-        request: Request<AuthRoleAddRequest>,
-    ) -> Result<Response<AuthRoleAddResponse>, Status> {
-        self.admit(request)?;
-        Err(not_supported())
+    async fn role_add(&self, request: Request<pb::AuthRoleAddRequest>) -> Reply<pb::AuthRoleAddResponse> {
+        let header = self.apply(request, |request| Change::AddRole(request.name)).await?;
+        Ok(Response::new(pb::AuthRoleAddResponse { header }))
     }
 
-    async fn role_get(
-        &self,
-        request: Request<AuthRoleGetRequest>,
-    ) -> Result<Response<AuthRoleGetResponse>, Status> {
-        self.admit(request)?;
-        Err(role_not_found())
+    async fn role_get(&self, request: Request<pb::AuthRoleGetRequest>) -> Reply<pb::AuthRoleGetResponse> {
+        let name = request.get_ref().role.clone();
+        let rights = self.read_rights(request, |rights, client| rights.has_role(client, &name)).await?;
+        let role = rights.role(&name).ok_or(NodeError::Auth(AuthError::RoleNotFound))?;
+
+        let perm = if name == ROOT {
+            vec![Permission { perm_type: Type::Readwrite.into(), key: "".into(), range_end: "\0".into() }]
+        } else {
+            role.key_permission.clone()
+        };
+        Ok(Response::new(pb::AuthRoleGetResponse { header: self.header(), perm }))
     }
 
-    async fn role_list(
-        &self,
-        request: Request<AuthRoleListRequest>,
-    ) -> Result<Response<AuthRoleListResponse>, Status> {
-        self.admit(request)?;
-        Ok(Response::new(AuthRoleListResponse { header: self.header(), roles: Vec::new() }))
+    async fn role_list(&self, request: Request<pb::AuthRoleListRequest>) -> Reply<pb::AuthRoleListResponse> {
+        let rights = self.read_as_root(request).await?;
+        let roles = rights.state().roles.iter().map(|role| role.name.clone()).collect();
+        Ok(Response::new(pb::AuthRoleListResponse { header: self.header(), roles }))
     }
 
     async fn role_delete(
         &self,
-        request: Request<AuthRoleDeleteRequest>,
-    ) -> Result<Response<AuthRoleDeleteResponse>, Status> {
-        self.admit(request)?;
-        Err(role_not_found())
+        request: Request<pb::AuthRoleDeleteRequest>,
+    ) -> Reply<pb::AuthRoleDeleteResponse> {
+        let header = self.apply(request, |request| Change::DeleteRole(request.role)).await?;
+        Ok(Response::new(pb::AuthRoleDeleteResponse { header }))
     }
 
     async fn role_grant_permission(
         &self,
-        request: Request<AuthRoleGrantPermissionRequest>,
-    ) -> Result<Response<AuthRoleGrantPermissionResponse>, Status> {
-        self.admit(request)?;
-        Err(role_not_found())
+        request: Request<pb::AuthRoleGrantPermissionRequest>,
+    ) -> Reply<pb::AuthRoleGrantPermissionResponse> {
+        let header = self.apply(request, Change::GrantPermission).await?;
+        Ok(Response::new(pb::AuthRoleGrantPermissionResponse { header }))
     }
 
     async fn role_revoke_permission(
         &self,
-        request: Request<AuthRoleRevokePermissionRequest>,
-    ) -> Result<Response<AuthRoleRevokePermissionResponse>, Status> {
-        self.admit(request)?;
-        Err(role_not_found())
+        request: Request<pb::AuthRoleRevokePermissionRequest>,
+    ) -> Reply<pb::AuthRoleRevokePermissionResponse> {
+        let header = self.apply(request, Change::RevokePermission).await?;
+        Ok(Response::new(pb::AuthRoleRevokePermissionResponse { header }))
+    }
+}
+
+#[async_trait]
+impl Tenants for Service {
+    async fn get(&self, request: Request<GetRequest>) -> Reply<GetResponse> {
+        let state = self.read_as_root(request).await?.state().clone();
+        let usage = state.tenants.iter().map(|tenant| self.node.tenant_usage(tenant)).collect();
+        let open_peer_urls = self.options.open_peer_urls.unwrap_or_default().to_owned();
+        Ok(Response::new(GetResponse { state: Some(state), usage, open_peer_urls }))
+    }
+
+    async fn change(&self, request: Request<ChangeRequest>) -> Reply<ChangeResponse> {
+        let (node, request) = self.admit(request, Needs::Root).await?;
+        let change = match request.change.ok_or_else(|| Status::invalid_argument("the change is missing"))? {
+            change_request::Change::Put(tenant) => Change::PutTenant(tenant),
+            change_request::Change::Delete(name) => Change::DeleteTenant(name),
+        };
+        node.change_rights(change).await?;
+        Ok(Response::new(ChangeResponse {}))
     }
 }
 
 impl Service {
+    /// Makes the change that a request asks for. Returns the header of the response.
+    async fn apply<T>(
+        &self,
+        request: Request<T>,
+        to_change: fn(T) -> Change,
+    ) -> Result<Option<ResponseHeader>, Status> {
+        let (node, request) = self.admit(request, Needs::Root).await?;
+        node.change_rights(to_change(request)).await?;
+        Ok(self.header())
+    }
+
+    async fn read_as_root<T>(&self, request: Request<T>) -> Result<Arc<Rights>, Status> {
+        self.read_rights(request, |_, _| false).await
+    }
+
+    /// Returns the current rights, if the client has the role `root` or asks about its own user or role.
+    async fn read_rights<T>(
+        &self,
+        request: Request<T>,
+        is_own: impl FnOnce(&Rights, &str) -> bool,
+    ) -> Result<Arc<Rights>, Status> {
+        let (node, _) = self.admit(request, Needs::Identity).await?;
+        node.linearize().await?;
+
+        let rights = node.rights();
+        node.check(|_, client| if is_own(&rights, client) { Ok(()) } else { rights.check_root(client) })?;
+        Ok(rights)
+    }
+
     fn header(&self) -> Option<ResponseHeader> {
         Some(self.node.header())
     }
-}
-
-fn user_not_found() -> Status {
-    Status::failed_precondition("etcdserver: user name not found")
-}
-
-fn role_not_found() -> Status {
-    Status::failed_precondition("etcdserver: role name not found")
-}
-
-fn not_supported() -> Status {
-    Status::unimplemented(
-        "pintle has no users and roles: client certificates decide who may connect (--client-cert-auth)",
-    )
 }

@@ -2,7 +2,7 @@
 //! the memory budget, counted and traced like a unary call.
 
 use super::Service;
-use super::interceptor::wants_leader;
+use super::interceptor::{Credentials, Needs, wants_leader};
 use crate::call_memory::{CallMemory, Client};
 use crate::call_metrics::{Call, MethodMetrics};
 use crate::draining::Draining;
@@ -40,9 +40,11 @@ impl Batch for Service {
         &self,
         request: Request<Streaming<CallRequest>>,
     ) -> Result<Response<Self::CallsStream>, Status> {
+        let credentials = self.credentials(&request);
         let (metadata, mut extensions, requests) = request.into_parts();
         let calls = CallStream {
             service: self.clone(),
+            credentials,
             wants_leader: wants_leader(&metadata),
             client: extensions.remove(),
             draining: extensions.remove().unwrap_or_default(),
@@ -70,6 +72,7 @@ impl Batch for Service {
 /// What the calls of a stream share.
 struct CallStream {
     service: Service,
+    credentials: Credentials,
     wants_leader: bool,
     /// `None` on a listener without a memory budget.
     client: Option<Client>,
@@ -167,10 +170,11 @@ impl CallStream {
             *memory = Some(charged);
         }
 
+        let node = self.service.identify(&self.credentials, Needs::Permissions).await?;
         match request {
             call_request::Request::Txn(request) => {
                 self.service.check_admission(self.wants_leader)?;
-                let response = self.service.node.txn(request).await?;
+                let response = node.txn(request).await?;
 
                 // It may wait for a client that does not read. A write can no longer be rejected.
                 if let Some(call) = memory {
@@ -179,7 +183,8 @@ impl CallStream {
                 Ok(call_response::Response::Txn(response))
             }
             call_request::Request::Range(request) => {
-                let response = self.service.read_range(&request, self.wants_leader, memory.as_ref()).await?;
+                let response =
+                    self.service.read_range(&node, &request, self.wants_leader, memory.as_ref()).await?;
                 Ok(call_response::Response::Range(response))
             }
         }

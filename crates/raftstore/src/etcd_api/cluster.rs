@@ -1,6 +1,7 @@
 //! The Cluster service.
 
 use super::Service;
+use super::interceptor::Needs;
 use crate::node::NodeError;
 use crate::raft::MemberStatus;
 use pintle_wire::etcdserverpb::cluster_server::Cluster;
@@ -17,7 +18,7 @@ impl Cluster for Service {
         &self,
         request: Request<MemberAddRequest>,
     ) -> Result<Response<MemberAddResponse>, Status> {
-        let request = self.admit(request)?;
+        let (_, request) = self.admit(request, Needs::CurrentRoot).await?;
         let id = self.node.add_member(request.peer_ur_ls, request.is_learner).await?;
 
         let members = self.members_after_change(true).await?;
@@ -29,7 +30,7 @@ impl Cluster for Service {
         &self,
         request: Request<MemberRemoveRequest>,
     ) -> Result<Response<MemberRemoveResponse>, Status> {
-        let request = self.admit(request)?;
+        let (_, request) = self.admit(request, Needs::CurrentRoot).await?;
         self.node.remove_member(request.id).await?;
 
         // A member that has removed itself can't ask the leader any more. It knows the remaining members from its own
@@ -44,7 +45,7 @@ impl Cluster for Service {
         &self,
         request: Request<MemberUpdateRequest>,
     ) -> Result<Response<MemberUpdateResponse>, Status> {
-        let request = self.admit(request)?;
+        let (_, request) = self.admit(request, Needs::CurrentRoot).await?;
         self.node.update_member(request.id, request.peer_ur_ls).await?;
 
         let header = self.header_without_revision();
@@ -56,7 +57,7 @@ impl Cluster for Service {
         &self,
         request: Request<MemberListRequest>,
     ) -> Result<Response<MemberListResponse>, Status> {
-        let request = self.admit_to_learner(request)?;
+        let (_, request) = self.admit_to_learner(request, Needs::Identity).await?;
         let members = self.node.members(request.linearizable).await?;
         let members = members.into_iter().map(member_of).collect();
         Ok(Response::new(MemberListResponse { header: self.header_without_revision(), members }))
@@ -66,7 +67,7 @@ impl Cluster for Service {
         &self,
         request: Request<MemberPromoteRequest>,
     ) -> Result<Response<MemberPromoteResponse>, Status> {
-        let request = self.admit(request)?;
+        let (_, request) = self.admit(request, Needs::CurrentRoot).await?;
         self.node.promote_member(request.id).await?;
 
         let header = self.header_without_revision();

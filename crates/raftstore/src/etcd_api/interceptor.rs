@@ -1,26 +1,94 @@
-//! Decides whether a request is accepted. A learner rejects most requests because it may lag, and so does a
+//! Identifies the client of a request, and decides whether the request is accepted.
+//!
+//! A learner rejects most requests because it may lag, and so does a
 //! member that is far behind or whose disk is stalled. Requests with the metadata `hasleader: true` fail if
 //! the member can't use a leader (etcd's api/v3rpc/interceptor.go).
 
 use super::Service;
-use crate::node::NodeError;
-use tonic::metadata::MetadataMap;
+use crate::call_memory::ConnectionInfo;
+use crate::node::{Node, NodeError};
+use std::sync::Arc;
+use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Request, Status};
 
 /// Metadata key of clients that require a leader.
 const HAS_LEADER: &str = "hasleader";
 
+/// What a call requires of its client while authentication is enabled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Needs {
+    /// Permissions for the keys or leases of the call, which the [`Node`] checks.
+    Permissions,
+    /// A token or a certificate.
+    Identity,
+    /// The role `root`, as far as this member knows. So an operator can take a snapshot without a quorum.
+    Root,
+    /// The role `root` by the current rights, for a call that the leader carries out without a check of its own. A
+    /// member with an empty data directory does not even know yet that authentication is enabled.
+    CurrentRoot,
+}
+
+/// How a client proves who it is. A token takes precedence over a certificate.
+#[derive(Clone)]
+pub(super) struct Credentials {
+    token: Option<AsciiMetadataValue>,
+    certificate_name: Arc<str>,
+}
+
 impl Service {
-    /// Returns the message of a request that passes [`check_admission`](Self::check_admission).
-    pub(super) fn admit<T>(&self, request: Request<T>) -> Result<T, Status> {
+    /// Accepts a request that passes [`check_admission`](Self::check_admission), and whose client has what it `needs`.
+    /// Returns the node that acts for this client, and the message.
+    pub(super) async fn admit<T>(&self, request: Request<T>, needs: Needs) -> Result<(Node, T), Status> {
         self.check_admission(wants_leader(request.metadata()))?;
-        Ok(request.into_inner())
+        self.admit_to_learner(request, needs).await
     }
 
-    /// Accepts a client's request that learners serve, too.
-    pub(super) fn admit_to_learner<T>(&self, request: Request<T>) -> Result<T, Status> {
+    /// Like [`admit`](Self::admit), for a request that learners serve, too.
+    pub(super) async fn admit_to_learner<T>(
+        &self,
+        request: Request<T>,
+        needs: Needs,
+    ) -> Result<(Node, T), Status> {
         self.check_leader(wants_leader(request.metadata()))?;
-        Ok(request.into_inner())
+        let credentials = self.credentials(&request);
+        Ok((self.identify(&credentials, needs).await?, request.into_inner()))
+    }
+
+    /// Upstream: etcdserver.EtcdServer.AuthInfoFromCtx
+    pub(super) fn credentials<T>(&self, request: &Request<T>) -> Credentials {
+        let metadata = request.metadata();
+        let token = metadata.get("token").or_else(|| metadata.get("authorization")).cloned();
+
+        // A JSON gateway sends the requests of all its clients with its own certificate.
+        let has_user = self.options.has_certificate_users && !metadata.contains_key("grpcgateway-accept");
+        let connection = request.extensions().get::<ConnectionInfo>().filter(|_| has_user);
+        let certificate_name = connection.map(|connection| Arc::clone(&connection.certificate_name));
+        Credentials { token, certificate_name: certificate_name.unwrap_or_default() }
+    }
+
+    /// Returns the node that acts for a client. A stream calls this for each message, because a token may have ended.
+    pub(super) async fn identify(&self, credentials: &Credentials, needs: Needs) -> Result<Node, NodeError> {
+        if needs == Needs::CurrentRoot && !self.node.leadership().is_leader {
+            Box::pin(self.node.linearize()).await?;
+        }
+
+        let user = match &credentials.token {
+            Some(token) if self.node.rights().is_enabled() => {
+                let token = token.as_bytes().strip_prefix(b"Bearer ").unwrap_or(token.as_bytes());
+                Box::pin(self.node.token_user(token, self.options.token_ttl)).await?.into()
+            }
+            _ => Arc::clone(&credentials.certificate_name),
+        };
+
+        let node = self.node.for_user(user);
+        match needs {
+            Needs::Permissions => {}
+            Needs::Identity => node.authorize(|state, user| state.rights.check_identified(user)).await?,
+            Needs::Root | Needs::CurrentRoot => {
+                node.authorize(|state, user| state.rights.check_root(user)).await?
+            }
+        }
+        Ok(node)
     }
 
     /// Accepts a client's request unless this member is a learner or can't keep up.

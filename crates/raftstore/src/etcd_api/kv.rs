@@ -1,9 +1,9 @@
 //! The KV service, and the Scan service for API servers, which extends etcd's API.
 
 use super::Service;
-use super::interceptor::wants_leader;
+use super::interceptor::{Needs, wants_leader};
 use crate::call_memory::CallMemory;
-use crate::node::NodeError;
+use crate::node::{Node, NodeError};
 use futures_util::stream::{BoxStream, StreamExt};
 use pintle_flowcontrol::memory::Part;
 use pintle_wire::etcdserverpb::kv_server::Kv;
@@ -25,7 +25,9 @@ impl Kv for Service {
 
     async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
         let wants_leader = wants_leader(request.metadata());
-        let response = self.read_range(request.get_ref(), wants_leader, request.extensions().get()).await?;
+        let node = self.identify(&self.credentials(&request), Needs::Permissions).await?;
+        let response =
+            self.read_range(&node, request.get_ref(), wants_leader, request.extensions().get()).await?;
         Ok(Response::new(response))
     }
 
@@ -40,35 +42,36 @@ impl Kv for Service {
         self.check_read(request.get_ref(), wants_leader(request.metadata()))?;
 
         let memory = request.extensions().get::<CallMemory>().cloned();
-        let chunks = self.node.range_stream(request.into_inner()).await?;
+        let node = self.identify(&self.credentials(&request), Needs::Permissions).await?;
+        let chunks = node.range_stream(request.into_inner()).await?;
         let responses = chunks.map(move |chunk| charged_chunk(chunk?, memory.as_ref()));
         Ok(Response::new(responses.boxed()))
     }
 
     async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
-        let request = self.admit(request)?;
-        Ok(Response::new(self.node.put(request).await?))
+        let (node, request) = self.admit(request, Needs::Permissions).await?;
+        Ok(Response::new(node.put(request).await?))
     }
 
     async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Result<Response<DeleteRangeResponse>, Status> {
-        let request = self.admit(request)?;
-        Ok(Response::new(self.node.delete_range(request).await?))
+        let (node, request) = self.admit(request, Needs::Permissions).await?;
+        Ok(Response::new(node.delete_range(request).await?))
     }
 
     async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
-        let request = self.admit(request)?;
-        Ok(Response::new(self.node.txn(request).await?))
+        let (node, request) = self.admit(request, Needs::Permissions).await?;
+        Ok(Response::new(node.txn(request).await?))
     }
 
     async fn compact(
         &self,
         request: Request<CompactionRequest>,
     ) -> Result<Response<CompactionResponse>, Status> {
-        let request = self.admit(request)?;
-        Ok(Response::new(self.node.compact(request).await?))
+        let (node, request) = self.admit(request, Needs::Permissions).await?;
+        Ok(Response::new(node.compact(request).await?))
     }
 }
 
@@ -76,12 +79,13 @@ impl Service {
     /// Admits and serves a range request, and charges its response.
     pub(super) async fn read_range(
         &self,
+        node: &Node,
         request: &RangeRequest,
         wants_leader: bool,
         memory: Option<&CallMemory>,
     ) -> Result<RangeResponse, Status> {
         self.check_read(request, wants_leader)?;
-        let response = self.node.range(request).await?;
+        let response = node.range(request).await?;
 
         // Only now is its size known. A read has no effect, so it can still be rejected.
         if let Some(memory) = memory {
@@ -113,8 +117,8 @@ impl Scan for Service {
     type ScanStream = BoxStream<'static, Result<ScanResponse, Status>>;
 
     async fn scan(&self, request: Request<ScanRequest>) -> Result<Response<Self::ScanStream>, Status> {
-        let request = self.admit(request)?;
-        let parts = self.node.scan(request).await?;
+        let (node, request) = self.admit(request, Needs::Permissions).await?;
+        let parts = node.scan(request).await?;
         Ok(Response::new(parts.map(|part| part.map_err(Status::from)).boxed()))
     }
 }

@@ -1,7 +1,7 @@
 //! The Lease service.
 
 use super::Service;
-use super::interceptor::wants_leader;
+use super::interceptor::{Credentials, Needs, wants_leader};
 use super::message_limit::stream_status;
 use crate::node::NodeError;
 use futures_util::StreamExt;
@@ -27,9 +27,9 @@ impl Lease for Service {
         &self,
         request: Request<LeaseGrantRequest>,
     ) -> Result<Response<LeaseGrantResponse>, Status> {
-        let request = self.admit(request)?;
-        let (id, ttl, revision) = self.node.lease_grant(request.ttl, request.id).await?;
-        let header = Some(self.node.header_at(revision));
+        let (node, request) = self.admit(request, Needs::Identity).await?;
+        let (id, ttl, revision) = node.lease_grant(request.ttl, request.id).await?;
+        let header = Some(node.header_at(revision));
         Ok(Response::new(LeaseGrantResponse { header, id, ttl, error: String::new() }))
     }
 
@@ -37,9 +37,9 @@ impl Lease for Service {
         &self,
         request: Request<LeaseRevokeRequest>,
     ) -> Result<Response<LeaseRevokeResponse>, Status> {
-        let request = self.admit(request)?;
-        let revision = self.node.lease_revoke(request.id).await?;
-        Ok(Response::new(LeaseRevokeResponse { header: Some(self.node.header_at(revision)) }))
+        let (node, request) = self.admit(request, Needs::Identity).await?;
+        let revision = node.lease_revoke(request.id).await?;
+        Ok(Response::new(LeaseRevokeResponse { header: Some(node.header_at(revision)) }))
     }
 
     async fn lease_keep_alive(
@@ -47,13 +47,16 @@ impl Lease for Service {
         request: Request<Streaming<LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let is_leader_required = wants_leader(request.metadata());
-        let requests = self.admit(request)?;
+        let credentials = self.credentials(&request);
+        self.check_admission(is_leader_required)?;
+        let requests = request.into_inner();
 
         let service = Arc::new(self.clone());
         let responder = Arc::clone(&service);
         let responses = requests.map(move |request| {
             let service = Arc::clone(&responder);
-            async move { service.keep_alive(request.map_err(stream_status)?).await }
+            let credentials = credentials.clone();
+            async move { service.keep_alive(&credentials, request.map_err(stream_status)?).await }
         });
 
         let leader_lost = stream::once(async move { Err(service.leader_lost(is_leader_required).await) });
@@ -75,22 +78,22 @@ impl Lease for Service {
         &self,
         request: Request<LeaseTimeToLiveRequest>,
     ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
-        let request = self.admit(request)?;
+        let (node, request) = self.admit(request, Needs::Identity).await?;
         let id = request.id;
         if request.keys {
             // The leader knows the remaining TTL. The keys are read on this member.
-            self.node.linearize().await?;
+            node.linearize().await?;
         }
 
-        let (ttl, granted_ttl) = match self.node.lease_time_to_live(id).await {
+        let (ttl, granted_ttl) = match node.lease_time_to_live(id).await {
             Ok(remaining) => (remaining.ttl, remaining.granted),
             // As in etcd, a missing lease has a TTL of -1 seconds.
             Err(NodeError::Storage(Error::LeaseNotFound)) => (-1, 0),
             Err(error) => return Err(error.into()),
         };
 
-        let keys = if request.keys && ttl >= 0 { self.node.lease_keys(id) } else { Vec::new() };
-        let header = Some(self.node.header());
+        let keys = if request.keys && ttl >= 0 { node.lease_keys(id)? } else { Vec::new() };
+        let header = Some(node.header());
         Ok(Response::new(LeaseTimeToLiveResponse { header, id, ttl, granted_ttl, keys }))
     }
 
@@ -98,17 +101,22 @@ impl Lease for Service {
         &self,
         request: Request<LeaseLeasesRequest>,
     ) -> Result<Response<LeaseLeasesResponse>, Status> {
-        self.admit(request)?;
-        let leases = self.node.leases().await?.into_iter().map(|id| LeaseStatus { id }).collect();
-        Ok(Response::new(LeaseLeasesResponse { header: Some(self.node.header()), leases }))
+        let (node, _) = self.admit(request, Needs::Identity).await?;
+        let leases = node.leases().await?.into_iter().map(|id| LeaseStatus { id }).collect();
+        Ok(Response::new(LeaseLeasesResponse { header: Some(node.header()), leases }))
     }
 }
 
 impl Service {
-    async fn keep_alive(&self, request: LeaseKeepAliveRequest) -> Result<LeaseKeepAliveResponse, Status> {
+    async fn keep_alive(
+        &self,
+        credentials: &Credentials,
+        request: LeaseKeepAliveRequest,
+    ) -> Result<LeaseKeepAliveResponse, Status> {
+        let node = self.identify(credentials, Needs::Permissions).await?;
         // Read the revision before renewing: a later one may already include the revocation of the lease.
-        let header = Some(self.node.header());
-        let ttl = match self.node.lease_keep_alive(request.id).await {
+        let header = Some(node.header());
+        let ttl = match node.lease_keep_alive(request.id).await {
             Ok(ttl) => ttl,
             // As in etcd, an expired lease has a TTL of 0, and the stream continues.
             Err(NodeError::Storage(Error::LeaseNotFound)) => 0,

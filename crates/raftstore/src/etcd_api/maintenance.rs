@@ -1,9 +1,11 @@
 //! The Maintenance service.
 
+use super::interceptor::Needs;
 use super::{CLUSTER_VERSION, MAX_CLUSTER_VERSION, PURGE_LOG, Service, snapshot};
 use crate::node::ETCD_VERSION;
 use crate::node::{Alarm, AlarmKind, NodeError};
 use crate::store::{DefragmentError, ReadError};
+use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use pintle_wire::etcdserverpb::alarm_request::AlarmAction;
 use pintle_wire::etcdserverpb::downgrade_request::DowngradeAction;
@@ -27,7 +29,13 @@ impl Maintenance for Service {
     type SnapshotStream = BoxStream<'static, Result<SnapshotResponse, Status>>;
 
     async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
-        let request = self.admit(request)?;
+        let needs = match (request.get_ref().action(), request.get_ref().alarm()) {
+            (AlarmAction::Get, _) => Needs::Identity,
+            (_, AlarmType::Corrupt) => Needs::CurrentRoot,
+            // A member with a full disk can't learn the current rights, and only that disk decides on its alarm.
+            (_, AlarmType::Nospace | AlarmType::None) => Needs::Root,
+        };
+        let (_, request) = self.admit(request, needs).await?;
 
         let kind = match AlarmType::try_from(request.alarm) {
             Ok(AlarmType::Nospace) => Some(AlarmKind::NoSpace),
@@ -58,7 +66,7 @@ impl Maintenance for Service {
     }
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        self.admit_to_learner(request)?;
+        self.admit_to_learner(request, Needs::Identity).await?;
 
         let leader = self.node.reported_leader();
         let progress = self.node.progress();
@@ -117,7 +125,7 @@ impl Maintenance for Service {
         request: Request<DefragmentRequest>,
     ) -> Result<Response<DefragmentResponse>, Status> {
         let purges_log = request.metadata().contains_key(PURGE_LOG);
-        self.admit_to_learner(request)?;
+        self.admit_to_learner(request, Needs::Root).await?;
 
         // First, because it also waits until this member has applied the last compaction.
         if purges_log {
@@ -139,14 +147,14 @@ impl Maintenance for Service {
     }
 
     async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
-        self.admit(request)?;
+        self.admit(request, Needs::Root).await?;
         let store = Arc::clone(self.node.store());
         let hash = blocking(move || store.hash()).await?.map_err(|error| self.read_error(error))?;
         Ok(Response::new(HashResponse { header: Some(self.node.header()), hash }))
     }
 
     async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
-        let revision = self.admit(request)?.revision;
+        let (_, HashKvRequest { revision }) = self.admit(request, Needs::Root).await?;
         let node = self.node.clone();
         let hash = blocking(move || node.hash_kv(revision)).await??;
 
@@ -163,15 +171,21 @@ impl Maintenance for Service {
         &self,
         request: Request<SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
-        self.admit_to_learner(request)?;
-        Ok(Response::new(snapshot::stream(Arc::clone(self.node.store()), self.node.header())))
+        let (node, _) = self.admit_to_learner(request, Needs::Root).await?;
+
+        // The snapshot may have a later state than the one that has admitted the client.
+        let parts = snapshot::stream(Arc::clone(node.store()), node.header()).map(move |part| {
+            node.check(|state, user| state.rights.check_root(user))?;
+            part
+        });
+        Ok(Response::new(parts.boxed()))
     }
 
     async fn move_leader(
         &self,
         request: Request<MoveLeaderRequest>,
     ) -> Result<Response<MoveLeaderResponse>, Status> {
-        let request = self.admit(request)?;
+        let (_, request) = self.admit(request, Needs::Root).await?;
 
         // As in etcd, only the leader can transfer leadership.
         if !self.node.leadership().is_leader {
@@ -186,7 +200,7 @@ impl Maintenance for Service {
         &self,
         request: Request<DowngradeRequest>,
     ) -> Result<Response<DowngradeResponse>, Status> {
-        let request = self.admit(request)?;
+        let (_, request) = self.admit(request, Needs::Root).await?;
         if request.action() == DowngradeAction::Cancel {
             return Err(Status::failed_precondition("etcdserver: no inflight downgrade job"));
         }

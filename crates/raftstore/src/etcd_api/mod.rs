@@ -1,8 +1,8 @@
 //! etcd's v3 API of a member: converts gRPC messages and errors. [`Node`] implements the semantics.
 //!
 //! ```text
-//! interceptor                                     which requests a learner or a member without leader serves
-//! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services
+//! interceptor                                     who the client is, and whether this member serves it
+//! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services; `auth` also has our tenants
 //! health                                          gRPC health checks
 //! batch                                           our extension for API servers: many calls; `kv` has that for scans
 //! status  message_limit                           errors as gRPC status
@@ -32,6 +32,7 @@ use pintle_wire::etcdserverpb::watch_server::WatchServer;
 use pintle_wire::grpc::health::health_server::HealthServer;
 use pintle_wire::pintle::batch::batch_server::BatchServer;
 use pintle_wire::pintle::scan::scan_server::ScanServer;
+use pintle_wire::pintle::tenants::tenants_server::TenantsServer;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::service::Routes;
@@ -55,17 +56,32 @@ const RESPONSE_MAX: usize = i32::MAX as usize;
 pub struct Options {
     /// Interval between progress notifications of a watch without events.
     pub progress_interval: Duration,
+    /// Whether the Common Name of a client's certificate is its user, as with etcd's `--client-cert-auth`.
+    pub has_certificate_users: bool,
+    /// Time after which an unused token expires.
+    pub token_ttl: Duration,
+    /// Cost of the hashes of new passwords, from 4 to 31.
+    pub bcrypt_cost: u32,
+    /// Why the holder of a client certificate could act as a member at the peer URLs, if it could.
+    pub open_peer_urls: Option<&'static str>,
 }
 
 impl Default for Options {
     fn default() -> Options {
-        Options { progress_interval: Duration::from_secs(10 * 60) }
+        Options {
+            progress_interval: Duration::from_secs(10 * 60),
+            has_certificate_users: false,
+            token_ttl: Duration::from_secs(5 * 60),
+            bcrypt_cost: 10,
+            open_peer_urls: None,
+        }
     }
 }
 
 /// gRPC services of one member.
 #[derive(Clone, Debug)]
 struct Service {
+    /// Acts for an anonymous client. [`Service::admit`] returns the node for the client of a request.
     node: Node,
     options: Options,
 }
@@ -73,7 +89,7 @@ struct Service {
 /// Returns etcd's services for `node`, to serve on the client URLs.
 pub fn routes(node: Node, options: Options) -> Routes {
     let message_max = node.limits().request_bytes + OVERHEAD;
-    let service = Arc::new(Service { node, options });
+    let service = Arc::new(Service { node: node.for_user(Arc::default()), options });
 
     Routes::new(WithEtcdStatus(
         KvServer::from_arc(Arc::clone(&service))
@@ -88,6 +104,7 @@ pub fn routes(node: Node, options: Options) -> Routes {
     .add_service(WithEtcdStatus(LeaseServer::from_arc(Arc::clone(&service))))
     .add_service(WithEtcdStatus(ClusterServer::from_arc(Arc::clone(&service))))
     .add_service(WithEtcdStatus(AuthServer::from_arc(Arc::clone(&service))))
+    .add_service(TenantsServer::from_arc(Arc::clone(&service)))
     .add_service(HealthServer::from_arc(Arc::clone(&service)))
     .add_service(WithEtcdStatus(MaintenanceServer::from_arc(Arc::clone(&service))))
     .add_service(

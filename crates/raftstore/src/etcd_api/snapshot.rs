@@ -199,7 +199,7 @@ mod tests {
     const PUTS: u64 = 200;
 
     fn apply(store: &Store, index: u64, command: Body) {
-        let command = Command { command: Some(command) }.encode_to_vec().into();
+        let command = Command { command: Some(command), ..Command::default() }.encode_to_vec().into();
         store.apply(vec![(EntryId { term: 1, index }, EntryContent::Command(command))]).unwrap();
     }
 

@@ -1,6 +1,7 @@
 //! gRPC status of errors, with etcd's codes and texts (api/v3rpc/rpctypes/error.go). Clients match on both.
 
 use crate::node::NodeError;
+use crate::state_machine::auth::AuthError;
 use pintle_storage::{Error, Reason};
 use tonic::{Code, Status};
 
@@ -31,6 +32,23 @@ fn code(error: &NodeError) -> Code {
         | NodeError::AlarmNotForClients
         | NodeError::BadLeaderTransferee => Code::FailedPrecondition,
         NodeError::Damaged(_) => Code::DataLoss,
+        NodeError::Auth(error) => auth_code(*error),
+    }
+}
+
+fn auth_code(error: AuthError) -> Code {
+    match error {
+        AuthError::PermissionDenied => Code::PermissionDenied,
+        AuthError::InvalidToken => Code::Unauthenticated,
+        AuthError::NoPasswordUser | AuthError::PasswordTooLong => Code::Unknown,
+        AuthError::TooManyUsers | AuthError::TooManyLeases => Code::ResourceExhausted,
+        AuthError::UserEmpty
+        | AuthError::RoleEmpty
+        | AuthError::WrongPassword
+        | AuthError::PermissionNotGiven
+        | AuthError::InvalidManagement
+        | AuthError::InvalidTenant => Code::InvalidArgument,
+        _ => Code::FailedPrecondition,
     }
 }
 

@@ -148,6 +148,7 @@ impl EtcdSnapshot {
             compacted: revision,
             cluster_version: 0,
             membership: None,
+            rights: Default::default(),
         };
         let leases = leases.into_iter().map(|(id, ttl)| LeaseRecord::new(id, ttl)).collect();
         let header = SnapshotHeader { metadata, leases };

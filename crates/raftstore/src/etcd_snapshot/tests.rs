@@ -33,6 +33,7 @@ fn written(records: &[Record]) -> Vec<u8> {
         compacted: 9000,
         cluster_version: 0,
         membership: None,
+        rights: Default::default(),
     };
     let header = SnapshotHeader { metadata, leases: leases() };
     let file =

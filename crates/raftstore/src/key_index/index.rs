@@ -3,6 +3,7 @@
 use super::{ChangeId, KeyMap, KeyVersions, PackedKey, Record, SizedChange, Version};
 use bytes::Bytes;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::ops::Bound;
 
@@ -81,6 +82,23 @@ impl Span {
 pub struct KeyIndex {
     keys: KeyMap<IndexEntry>,
     keeps_values: bool,
+    /// The sizes of the measured directories, by the first segment of their keys.
+    directories: BTreeMap<Vec<u8>, DirectorySize>,
+}
+
+/// The size of all records whose keys have the same [`first_segment`], in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DirectorySize {
+    /// The current versions of existing keys.
+    pub current: u64,
+    /// Earlier versions and deletions, until they are removed after a compaction.
+    pub history: u64,
+}
+
+/// The part of a key between its leading slash and the next one: `blue` for `/blue/pods/web`.
+pub fn first_segment(key: &[u8]) -> Option<&[u8]> {
+    let rest = key.strip_prefix(b"/")?;
+    Some(&rest[..rest.iter().position(|byte| *byte == b'/')?])
 }
 
 /// A key as a read at some revision finds it.
@@ -113,7 +131,31 @@ impl KeyIndex {
     /// An empty index. With `keeps_values` it holds the current value of each key without a lease, in an allocation of
     /// exactly its size, until [`KeyIndex::release_values`] finds that nobody shares it.
     pub fn new(keeps_values: bool) -> KeyIndex {
-        KeyIndex { keys: KeyMap::default(), keeps_values }
+        KeyIndex { keys: KeyMap::default(), keeps_values, directories: BTreeMap::new() }
+    }
+
+    /// From now on, keeps the sizes of exactly these directories. A new one is counted, which visits all its keys.
+    pub fn measure_directories<'a>(&mut self, names: impl Iterator<Item = &'a [u8]>) {
+        let size = |name| self.directories.get(name).copied().unwrap_or_else(|| self.count_directory(name));
+        self.directories = names.map(|name| (name.to_vec(), size(name))).collect();
+    }
+
+    fn count_directory(&self, name: &[u8]) -> DirectorySize {
+        // The byte after the slash is the digit 0.
+        let [start, end] = [b"/", b"0"].map(|last| [b"/", name, last].concat());
+
+        let mut size = DirectorySize::default();
+        for (_, entry) in self.keys.range(&start, Bound::Excluded(&end)) {
+            let all: u64 = entry.versions().visible_changes(0).map(|change| u64::from(change.bytes)).sum();
+            size.current += entry.current_bytes();
+            size.history += all - entry.current_bytes();
+        }
+        size
+    }
+
+    /// The size of a directory. It is zero unless the directory is [measured](Self::measure_directories).
+    pub fn directory_size(&self, name: &[u8]) -> DirectorySize {
+        self.directories.get(name).copied().unwrap_or_default()
     }
 
     /// The current version of a key; `None` when it does not exist.
@@ -158,10 +200,21 @@ impl KeyIndex {
         // Keys with a lease are Events, which no watch cache takes. A start would load all of them for a minute.
         let kept_value = if is_shared && version.lease == 0 { Some(value.clone()) } else { None };
 
+        let mut replaced_bytes = 0;
         match self.keys.get_mut(&record.key) {
             Some(entry) if entry.versions().latest().at.revision >= version.at.revision => return None,
-            Some(entry) => entry.push(version, bytes, kept_value),
+            Some(entry) => {
+                replaced_bytes = entry.current_bytes();
+                entry.push(version, bytes, kept_value);
+            }
             None => self.keys.insert(&record.key, IndexEntry::new(version, bytes, kept_value)),
+        }
+
+        if let Some(size) = first_segment(&record.key).and_then(|name| self.directories.get_mut(name)) {
+            size.current -= replaced_bytes;
+            size.history += replaced_bytes;
+            let part = if version.is_deletion() { &mut size.history } else { &mut size.current };
+            *part += u64::from(bytes);
         }
 
         Some(Record { key: Bytes::copy_from_slice(&record.key), value, version })
@@ -177,11 +230,25 @@ impl KeyIndex {
         mut on_removed: impl FnMut(SizedChange),
     ) -> Option<Bytes> {
         let mut removed = Vec::new();
+        let mut directories = std::mem::take(&mut self.directories);
         let next = self.walk_mut(from, steps, |key, entry| {
-            if entry.versions.compact(revision, &mut on_removed) {
+            let mut freed_bytes = 0;
+            let is_gone = entry.versions.compact(revision, |change| {
+                freed_bytes += u64::from(change.bytes);
+                on_removed(change);
+            });
+            if is_gone {
                 removed.push(key.to_bytes());
             }
+
+            if freed_bytes > 0
+                && !directories.is_empty()
+                && let Some(size) = first_segment(&key.to_bytes()).and_then(|name| directories.get_mut(name))
+            {
+                size.history -= freed_bytes;
+            }
         });
+        self.directories = directories;
 
         for key in removed {
             self.keys.remove(&key);
@@ -281,6 +348,11 @@ impl IndexEntry {
             IndexEntry::Created { .. } => None,
             IndexEntry::Other(full) => full.value.as_ref(),
         }
+    }
+
+    /// Length of the newest record, or 0 if the key is deleted.
+    fn current_bytes(&self) -> u64 {
+        self.versions().live_with_size(None).map_or(0, |(_, bytes)| u64::from(bytes))
     }
 
     /// Adds the newest version.

@@ -14,7 +14,7 @@ mod index;
 mod key_map;
 mod key_versions;
 
-pub use index::{IndexedKey, KeyIndex, Span};
+pub use index::{DirectorySize, IndexedKey, KeyIndex, Span, first_segment};
 pub use key_map::{KeyMap, PackedKey};
 pub use key_versions::{KeyVersions, Version};
 

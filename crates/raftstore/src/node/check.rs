@@ -112,7 +112,7 @@ fn check_operations(request: &TxnRequest, max_txn_ops: usize, levels_max: usize)
 ///
 /// # Errors
 /// The reason, for the log.
-pub(super) async fn check_forwarded(command: &Bytes) -> Result<(), String> {
+pub(super) async fn check_forwarded(command: &Bytes) -> Result<Body, String> {
     if command.len() > FORWARDED_BYTES_MAX {
         return Err(format!("the command has {} bytes, more than {FORWARDED_BYTES_MAX}", command.len()));
     }
@@ -120,7 +120,9 @@ pub(super) async fn check_forwarded(command: &Bytes) -> Result<(), String> {
     let command = Command::decode(command.clone()).map_err(|error| error.to_string())?;
     match command.command.ok_or("unknown type of command")? {
         // The client's member checks the number of operations.
-        Body::Txn(txn) => checked_txn(txn, usize::MAX).await.map(drop).map_err(|error| error.to_string()),
+        Body::Txn(txn) => {
+            checked_txn(txn, usize::MAX).await.map(Body::Txn).map_err(|error| error.to_string())
+        }
         Body::LeaseGrant(grant) if grant.id == 0 || !is_lease_ttl(grant.ttl) => {
             Err(format!("lease {:x}: invalid TTL of {} seconds", grant.id, grant.ttl))
         }
@@ -128,7 +130,13 @@ pub(super) async fn check_forwarded(command: &Bytes) -> Result<(), String> {
             Err(format!("cluster version {} is not supported", raised.version))
         }
         Body::LeaseCheckpoint(_) => Err("only the leader decides on the remaining TTL of a lease".to_owned()),
-        Body::Compact(_) | Body::LeaseGrant(_) | Body::LeaseRevoke(_) | Body::ClusterVersion(_) => Ok(()),
+        Body::AuthChange(command) if command.change.is_none() => Err("unknown change of users".to_owned()),
+        body @ (Body::Compact(_)
+        | Body::LeaseGrant(_)
+        | Body::LeaseRevoke(_)
+        | Body::ClusterVersion(_)
+        | Body::AuthChange(_)
+        | Body::Login(_)) => Ok(body),
     }
 }
 

@@ -8,6 +8,7 @@ use crate::key_index::Damaged;
 use crate::log::EntryId;
 use crate::raft::ConsensusError;
 use crate::state_machine::CommandError;
+use crate::state_machine::auth::{self, AuthError};
 use crate::store::ReadError;
 use pintle_flowcontrol::memory::NoMemory;
 use pintle_storage::{Error, Reason, Revision};
@@ -73,9 +74,18 @@ pub enum NodeError {
     /// Clients can't raise this alarm.
     #[error("pintle: the alarm NOSPACE is raised while a member's disk is full, and by nothing else")]
     AlarmNotForClients,
+    /// The client lacks a permission, or a change of users and roles is invalid.
+    #[error("{}", auth::error_text(*.0))]
+    Auth(AuthError),
     /// Data on this member's disk is damaged. The member restarts to repair it.
     #[error(transparent)]
     Damaged(#[from] Damaged),
+}
+
+impl From<AuthError> for NodeError {
+    fn from(error: AuthError) -> NodeError {
+        NodeError::Auth(error)
+    }
 }
 
 impl From<NoMemory> for NodeError {
@@ -114,6 +124,7 @@ impl NodeError {
             CommandError::LeaseNotFound => Error::LeaseNotFound,
             CommandError::LeaseExists => Error::LeaseExists,
             CommandError::KeyNotFound => return NodeError::KeyNotFound,
+            CommandError::Auth(error) => return error.into(),
         })
     }
 

@@ -15,6 +15,7 @@ use pintle_wire::etcdserverpb::{
 };
 use pintle_wire::pintle::command::command::Command;
 use std::sync::Arc;
+use tokio::sync::OwnedSemaphorePermit;
 use tracing::Instrument;
 
 /// Maximum number of large ranges that are read at once. The memory of a response is known only when it is complete.
@@ -37,9 +38,11 @@ impl Node {
         request: &RangeRequest,
         read: fn(&Store, &RangeRequest) -> std::result::Result<RangeResponse, ReadError>,
     ) -> Result<RangeResponse> {
+        let _turn = self.take_turn(0).await?;
         if !request.serializable {
             self.linearize().instrument(spans::read_index()).await?;
         }
+        self.check_read(&request.key, &request.range_end, request.revision)?;
 
         let store = &self.inner.store;
         let result = if store.is_large(request) {
@@ -48,6 +51,7 @@ impl Node {
         } else {
             read(store, request)
         };
+        self.check_read(&request.key, &request.range_end, request.revision)?;
 
         let mut response = result.map_err(|error| NodeError::from_store_read(error, store.compacted()))?;
         response.header = Some(self.header_at(header_revision(response.header.as_ref())));
@@ -98,6 +102,7 @@ impl Node {
     }
 
     async fn run_txn(&self, request: TxnRequest) -> Result<TxnResponse> {
+        self.check_cost(&request)?;
         let request = checked_txn(request, self.inner.limits.txn_ops).await?;
         if is_txn_readonly(&request) {
             // Boxed, so that the future of a write stays small.
@@ -111,9 +116,13 @@ impl Node {
 
     /// Runs a transaction without writes. Like etcd (server/etcdserver/v3_server.go), it is read and not proposed.
     async fn read_txn(&self, request: &TxnRequest) -> Result<TxnResponse> {
+        let _turn = self.take_turn(0).await?;
         if !is_txn_serializable(request) {
             self.linearize().instrument(spans::read_index()).await?;
         }
+        let check =
+            || self.check(|state, user| state.check(user, |held| held.permits_txn(&state.leases, request)));
+        check()?;
 
         let store = &self.inner.store;
 
@@ -132,6 +141,8 @@ impl Node {
         } else {
             store.read_txn(request)
         };
+        // The member may have applied a revocation and further writes in the meantime.
+        check()?;
 
         let mut response = read.map_err(|error| NodeError::from_store_read(error, store.compacted()))?;
         response.header = Some(self.header_at(header_revision(response.header.as_ref())));
@@ -144,7 +155,7 @@ impl Node {
     /// [`NodeError`].
     pub async fn compact(&self, request: CompactionRequest) -> Result<CompactionResponse> {
         let physical = request.physical;
-        let applied = self.inner.propose(Command::Compact(request)).await?;
+        let applied = self.propose(Command::Compact(request)).await?;
         let revision = applied.revision;
         self.inner.command_response(applied)?;
 
@@ -166,11 +177,13 @@ impl Node {
         &self,
         read: impl FnOnce(&Arc<Store>) -> T + Send + 'static,
     ) -> Result<T> {
+        // First, so that the waiting reads of one user don't take the places of all others.
+        let turn = self.take_long_read_turn().await?;
         let permit = Arc::clone(&self.inner.large_reads).acquire_owned().await;
         let permit = permit.map_err(|_| Error::NotApplied(Reason::Stopped))?;
 
         // The permit stays with the result: the read goes on if its client gives up.
-        let (result, _permit) = self.run_blocking(move |store| (read(store), permit)).await?;
+        let (result, _permit) = self.run_in_turn(turn, move |store| (read(store), permit)).await?;
         Ok(result)
     }
 
@@ -179,9 +192,20 @@ impl Node {
         &self,
         read: impl FnOnce(&Arc<Store>) -> T + Send + 'static,
     ) -> Result<T> {
+        self.run_in_turn(self.take_long_read_turn().await?, read).await
+    }
+
+    async fn run_in_turn<T: Send + 'static>(
+        &self,
+        turn: Option<OwnedSemaphorePermit>,
+        read: impl FnOnce(&Arc<Store>) -> T + Send + 'static,
+    ) -> Result<T> {
         let store = Arc::clone(&self.inner.store);
-        let reading = executor::blocking(move || read(&store)).await;
-        reading.map_err(|_| Error::NotApplied(Reason::Stopped).into())
+        let reading = executor::blocking(move || {
+            let _turn = turn;
+            read(&store)
+        });
+        reading.await.map_err(|_| Error::NotApplied(Reason::Stopped).into())
     }
 
     /// Runs a transaction with a single operation.
@@ -195,7 +219,7 @@ impl Node {
     }
 
     async fn propose_txn(&self, request: TxnRequest) -> Result<(TxnResponse, u64)> {
-        let applied = self.inner.propose(Command::Txn(request)).await?;
+        let applied = self.propose(Command::Txn(request)).await?;
         let revision = applied.revision;
         match self.inner.command_response(applied)? {
             CommandResponse::Txn(response) => Ok((response, revision)),

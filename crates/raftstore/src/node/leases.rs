@@ -6,6 +6,7 @@ mod deadlines;
 
 use super::{Inner, Node, NodeError, Result};
 use crate::raft::{ConsensusError, Leadership, PeerError, Rejection};
+use crate::state_machine::auth::lease_ids;
 use crate::state_machine::{CommandResponse, GrantedLease};
 use deadlines::{LeaseDeadlines, Renewal};
 use futures_util::StreamExt;
@@ -57,9 +58,9 @@ impl Node {
         let ttl = ttl.max(self.inner.min_ttl());
 
         loop {
-            let chosen = if id == 0 { self.inner.ids.next() } else { id };
+            let chosen = if id == 0 { self.new_lease_id() } else { id };
             let grant = LeaseGrantRequest { id: chosen, ttl };
-            let applied = self.inner.propose(Command::LeaseGrant(grant)).await?;
+            let applied = self.propose(Command::LeaseGrant(grant)).await?;
             let revision = applied.revision;
 
             match self.inner.command_response(applied) {
@@ -76,12 +77,19 @@ impl Node {
         }
     }
 
+    fn new_lease_id(&self) -> i64 {
+        let id = self.inner.ids.next();
+        // The upper half tells the members apart, so it is folded into the lower one.
+        let lower_half = (id ^ (id >> 32)) & i64::from(u32::MAX);
+        self.with_tenant(|tenant| lease_ids(&tenant.name).start() + lower_half).unwrap_or(id)
+    }
+
     /// Revokes a lease and deletes its keys. Returns the new revision.
     ///
     /// # Errors
     /// [`NodeError`].
     pub async fn lease_revoke(&self, id: i64) -> Result<u64> {
-        let applied = self.inner.propose(Command::LeaseRevoke(LeaseRevoke { id })).await?;
+        let applied = self.propose(Command::LeaseRevoke(LeaseRevoke { id })).await?;
         let revision = applied.revision;
         self.inner.command_response(applied).map(|_| revision)
     }
@@ -91,6 +99,13 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn lease_keep_alive(&self, id: i64) -> Result<i64> {
+        let _turn = self.take_turn(0).await?;
+        if self.account.is_some() {
+            // A follower may not know the lease yet, or all of its keys.
+            self.linearize().await?;
+        }
+        self.authorize(|state, user| state.check(user, |held| held.may_use_lease(&state.leases, id))).await?;
+
         self.inner
             .run_on_leader(id, Inner::keep_alive_as_leader, |peer, id| {
                 Box::pin(async move {
@@ -105,6 +120,7 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn lease_time_to_live(&self, id: i64) -> Result<RemainingTtl> {
+        let _turn = self.take_turn(0).await?;
         self.inner
             .run_on_leader(id, Inner::time_to_live_as_leader, |peer, id| {
                 Box::pin(async move {
@@ -116,8 +132,13 @@ impl Node {
     }
 
     /// Returns the keys attached to a lease, in order.
-    pub fn lease_keys(&self, id: i64) -> Vec<bytes::Bytes> {
-        self.inner.store.lease(id).map_or_else(Vec::new, |lease| lease.attached())
+    ///
+    /// # Errors
+    /// If the client may not read one of them.
+    pub fn lease_keys(&self, id: i64) -> Result<Vec<bytes::Bytes>> {
+        let Some(lease) = self.inner.store.lease(id) else { return Ok(Vec::new()) };
+        self.check(|state, user| state.check(user, |held| held.may_read_lease(&lease)))?;
+        Ok(lease.attached())
     }
 
     /// Returns the IDs of all leases.
@@ -125,7 +146,11 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn leases(&self) -> Result<Vec<i64>> {
+        let _turn = self.take_turn(0).await?;
         self.linearize().await?;
+        self.check(|state, user| {
+            state.check(user, |held| state.leases.all().all(|lease| held.may_read_lease(lease)))
+        })?;
         Ok(self.inner.store.leases().into_iter().map(|lease| lease.id).collect())
     }
 }

@@ -11,6 +11,8 @@
 //!
 //! etcd's API, embedded callers and peers all use this interface.
 
+mod access;
+mod accounts;
 mod alarms;
 mod bootstrap;
 mod check;
@@ -27,6 +29,7 @@ mod join;
 mod kv;
 mod leases;
 pub(crate) mod local_data_dir;
+mod login;
 mod maintenance;
 pub(crate) mod member_file;
 mod members;
@@ -58,7 +61,7 @@ pub use peer::{PeerAccess, PeerCall};
 pub use repairs::{Part, accept_loss, accept_loss_in};
 pub use start::{Options, ResourceLimits, StartError};
 pub use telemetry::{METRIC_LABELS, describe};
-pub use versions::{CLUSTER_VERSION_MAX, ETCD_VERSION};
+pub use versions::{CLUSTER_VERSION_MAX, CLUSTER_VERSION_WITHOUT_USERS, ETCD_VERSION};
 
 use crate::executor;
 use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};
@@ -90,6 +93,9 @@ pub struct Node {
     /// Cancelled when the streams of clients have to end.
     streams_ending: CancellationToken,
     stop: CancellationToken,
+    /// The user whose rights the requests have. `None` for the member itself.
+    user: Option<Arc<str>>,
+    account: Option<Arc<accounts::Account>>,
 }
 
 #[derive(Debug)]
@@ -114,6 +120,8 @@ struct Inner {
     doubt_reason: parking_lot::Mutex<String>,
     reads: LinearizableReads,
     large_reads: Arc<tokio::sync::Semaphore>,
+    password_hashes: Arc<tokio::sync::Semaphore>,
+    accounts: accounts::Accounts,
     lease_expiry: LeaseExpiry,
     ids: IdGenerator,
     started: Instant,
@@ -287,7 +295,7 @@ impl Node {
         self.inner.store.compacted()
     }
 
-    /// Begins a watch.
+    /// Begins a watch. For a client, the caller must check the permission, and again after each change of the rights.
     pub fn watch(&self, request: WatchOptions) -> Watcher {
         self.inner.store.watch(request)
     }

@@ -4,6 +4,7 @@
 use super::check::check_forwarded;
 use super::{Inner, NodeError, Result, spans};
 use crate::raft::{ConsensusError, Lag, Leadership, PeerError, Rejection};
+use crate::state_machine::auth::{AuthError, Rights};
 use crate::state_machine::{CommandError, CommandResponse};
 use crate::store::ApplyResult;
 use bytes::Bytes;
@@ -36,9 +37,10 @@ pub(super) struct AppliedCommand {
 }
 
 impl Inner {
-    /// Proposes a command and waits until it is applied on this member.
-    pub(super) async fn propose(&self, body: command::Command) -> Result<AppliedCommand> {
-        let command = self.command(body)?;
+    /// Proposes a command and waits until it is applied on this member. It runs with the rights of `user`, or without
+    /// a check for `None`.
+    pub(super) async fn propose(&self, body: command::Command, user: Option<&str>) -> Result<AppliedCommand> {
+        let command = self.command(body, user)?;
         let proposed = self.propose_until(command, Instant::now() + WRITE_TIMEOUT);
         self.propose_counted(proposed).instrument(spans::raft_request()).await
     }
@@ -46,7 +48,7 @@ impl Inner {
     /// Proposes a command that only the leader may decide on, like the revocation of an expired lease. It is never
     /// forwarded and does not wait for proposals of clients.
     pub(super) async fn propose_internal(&self, body: command::Command) -> Result<AppliedCommand> {
-        let command = self.command(body)?;
+        let command = self.command(body, None)?;
         let proposed = async {
             match self.propose_locally(command, Queueing::Skip, Instant::now() + WRITE_TIMEOUT).await {
                 Ok((_, applied)) => Ok(applied),
@@ -58,17 +60,20 @@ impl Inner {
     }
 
     /// Encodes a command if all members support it and it is not too large.
-    fn command(&self, body: command::Command) -> Result<Bytes> {
+    fn command(&self, body: command::Command, user: Option<&str>) -> Result<Bytes> {
         self.check_capable(&body)?;
 
-        // Keep-alives must continue, and checkpoints do not change keys.
-        let changes_keys =
-            !matches!(body, command::Command::ClusterVersion(_) | command::Command::LeaseCheckpoint(_));
-        if self.corrupt.is_raised() && changes_keys {
+        if self.corrupt.is_raised() && !is_allowed_while_corrupt(&body) {
             return Err(Error::NotApplied(Reason::Corrupt).into());
         }
 
-        let command = Bytes::from(Command { command: Some(body) }.encode_to_vec());
+        let mut command = Command { command: Some(body), ..Command::default() };
+        if self.store.cluster_version() >= Rights::CLUSTER_VERSION {
+            command.is_from_member = user.is_none();
+            command.user = user.unwrap_or_default().to_owned();
+        }
+
+        let command = Bytes::from(command.encode_to_vec());
         // As in etcd, the limit includes the encoding around the request.
         if command.len() > self.limits.request_bytes {
             return Err(Error::TooLarge.into());
@@ -214,13 +219,13 @@ impl Inner {
         request: ProposeRequest,
     ) -> std::result::Result<ProposeResponse, PeerError> {
         let deadline = Instant::now() + WRITE_TIMEOUT;
-        if self.corrupt.is_raised() {
-            return Err(PeerError::Rejected(Rejection::Unavailable(Reason::Corrupt.to_string())));
-        }
-
-        check_forwarded(&request.command)
+        let body = check_forwarded(&request.command)
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
+        if self.corrupt.is_raised() && !is_allowed_while_corrupt(&body) {
+            return Err(PeerError::Rejected(Rejection::Unavailable(Reason::Corrupt.to_string())));
+        }
+        drop(body);
 
         // Consensus would return the same error, but too late: a former leader may first reject the command for lack
         // of space, or stop while the command waits for its batch, which makes the outcome unknown.
@@ -282,6 +287,12 @@ impl Inner {
     }
 }
 
+/// Whether a command changes no keys. Keep-alives must continue, and an operator must log in to clear the alarm.
+fn is_allowed_while_corrupt(body: &command::Command) -> bool {
+    use command::Command::{ClusterVersion, LeaseCheckpoint, Login};
+    matches!(body, ClusterVersion(_) | LeaseCheckpoint(_) | Login(_))
+}
+
 /// Whether an encoded command can grow the data: as in etcd, if it grants a lease or has a put in any branch.
 fn grows_data(command: &Bytes) -> bool {
     match Command::decode(command.clone()).map(|command| command.command) {
@@ -291,7 +302,9 @@ fn grows_data(command: &Bytes) -> bool {
             command::Command::Compact(_)
             | command::Command::LeaseRevoke(_)
             | command::Command::LeaseCheckpoint(_)
-            | command::Command::ClusterVersion(_),
+            | command::Command::ClusterVersion(_)
+            | command::Command::AuthChange(_)
+            | command::Command::Login(_),
         )) => false,
         Ok(None) | Err(_) => true,
     }
@@ -337,7 +350,7 @@ fn outcome_to_wire(result: &std::result::Result<CommandResponse, CommandError>) 
         Ok(CommandResponse::Txn(response)) => Outcome::Txn(response.clone()),
         Ok(CommandResponse::Done) => Outcome::Done(wire::Done {}),
         Ok(CommandResponse::Lease { id, ttl }) => Outcome::Lease(wire::LeaseGranted { id: *id, ttl: *ttl }),
-        Err(error) => Outcome::Refusal(i32::from(refusal(*error))),
+        Err(error) => refusal(*error),
     };
     wire::Outcome { outcome: Some(outcome) }
 }
@@ -354,6 +367,9 @@ fn outcome_from_wire(
         Outcome::Txn(response) => Ok(Ok(CommandResponse::Txn(response))),
         Outcome::Done(_) => Ok(Ok(CommandResponse::Done)),
         Outcome::Lease(lease) => Ok(Ok(CommandResponse::Lease { id: lease.id, ttl: lease.ttl })),
+        Outcome::AuthError(number) => {
+            AuthError::try_from(number).map(|error| Err(CommandError::Auth(error))).map_err(|_| unknown())
+        }
         Outcome::Refusal(number) => {
             let error = wire::Refusal::try_from(number).ok().and_then(command_error);
             error.map(Err).ok_or_else(unknown)
@@ -361,14 +377,16 @@ fn outcome_from_wire(
     }
 }
 
-fn refusal(error: CommandError) -> wire::Refusal {
-    match error {
+fn refusal(error: CommandError) -> Outcome {
+    let refusal = match error {
+        CommandError::Auth(error) => return Outcome::AuthError(error.into()),
         CommandError::Compacted => wire::Refusal::Compacted,
         CommandError::FutureRevision => wire::Refusal::FutureRevision,
         CommandError::LeaseNotFound => wire::Refusal::LeaseNotFound,
         CommandError::LeaseExists => wire::Refusal::LeaseExists,
         CommandError::KeyNotFound => wire::Refusal::KeyNotFound,
-    }
+    };
+    Outcome::Refusal(refusal.into())
 }
 
 fn command_error(refusal: wire::Refusal) -> Option<CommandError> {

@@ -63,6 +63,7 @@ impl Cursor {
         let rest = self.rest.clone();
         // Not as a large read: its permit would stay taken while the stream waits for the client.
         let read = self.node.run_blocking(move |store| store.range_chunk(&rest)).await?;
+        self.node.check_read(&self.rest.key, &self.rest.range_end, self.rest.revision)?;
         let chunk = read.map_err(|error| self.node.read_error(error))?;
         Ok(self.advance(chunk))
     }
@@ -95,7 +96,9 @@ impl Node {
     /// [`NodeError`], immediately or as the last item of the stream.
     pub async fn scan(&self, request: ScanRequest) -> Result<BoxStream<'static, Result<ScanResponse>>> {
         check_key(&request.key)?;
+        let _turn = self.take_turn(0).await?;
         self.linearize().await?;
+        self.check_read(&request.key, &request.range_end, request.revision)?;
 
         let requested = u64::try_from(request.revision).unwrap_or_default();
         let revision = if requested == 0 { self.revision() } else { requested };
@@ -112,7 +115,11 @@ impl Node {
                 Err(error) => Some((Err(error), None)),
             }
         });
-        Ok(parts.boxed())
+
+        let node = self.clone();
+        let checked = parts
+            .map(move |part| node.check_read(&request.key, &request.range_end, request.revision).and(part));
+        Ok(checked.boxed())
     }
 
     /// Converts the error of a read from the store.

@@ -367,6 +367,8 @@ impl Node {
             doubt_reason: parking_lot::Mutex::new("it asks the other members".to_owned()),
             reads,
             large_reads: Arc::new(tokio::sync::Semaphore::new(super::kv::LARGE_READS_MAX)),
+            password_hashes: Arc::new(tokio::sync::Semaphore::new(1)),
+            accounts: super::accounts::Accounts::default(),
             lease_expiry: LeaseExpiry::default(),
             ids,
             started: Instant::now(),
@@ -384,6 +386,8 @@ impl Node {
             tasks: TaskTracker::new(),
             streams_ending: CancellationToken::new(),
             stop: CancellationToken::new(),
+            user: None,
+            account: None,
         };
 
         node.run(inner.consensus.submit_proposals());
@@ -417,7 +421,7 @@ impl Node {
     }
 
     /// Runs a background task until the member stops.
-    fn run(&self, work: impl Future<Output = ()> + Send + 'static) {
+    pub(super) fn run(&self, work: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
             tokio::select! {

@@ -7,6 +7,7 @@
 use super::start::StartError;
 use super::{Inner, Node, NodeError, Result};
 use crate::key_index::Checkpoint;
+use crate::state_machine::auth::{AuthError, Rights};
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::command::ClusterVersion;
 use pintle_wire::pintle::command::command::Command;
@@ -15,6 +16,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::state_machine::CLUSTER_VERSION_MAX;
+
+/// Newest version to which a cluster rises by itself. So a cluster without users can go back to an earlier release.
+pub const CLUSTER_VERSION_WITHOUT_USERS: u32 = Rights::CLUSTER_VERSION - 1;
+
+/// Time for which the first change of users waits for the members of a new cluster to announce their versions.
+const ANNOUNCEMENT_WAIT: Duration = Duration::from_secs(3);
 
 /// Version of etcd whose API a member serves. Clients use it to choose the features that they may request.
 pub const ETCD_VERSION: &str = "3.6.5";
@@ -59,13 +66,9 @@ pub(super) async fn raise(inner: Arc<Inner>) {
             continue;
         }
 
-        // Learners count, too: they apply the same entries as voters.
-        let supported = inner.consensus.members().into_iter().map(|member| member.member.max_cluster_version);
-        // This leader may not be the one that raised the version to its current value.
-        let version = supported.min().unwrap_or_default().min(inner.max_cluster_version());
-
+        let version = inner.supported_version().min(CLUSTER_VERSION_WITHOUT_USERS);
         if version > inner.store.cluster_version() {
-            match inner.propose(Command::ClusterVersion(ClusterVersion { version })).await {
+            match inner.propose(Command::ClusterVersion(ClusterVersion { version }), None).await {
                 Ok(_) => {
                     tracing::info!(version, "all members support this cluster version; it is in use now")
                 }
@@ -86,6 +89,7 @@ fn needed(command: &Command) -> u32 {
         | Command::LeaseRevoke(_)
         | Command::ClusterVersion(_) => 0,
         Command::LeaseCheckpoint(_) => Checkpoint::CLUSTER_VERSION,
+        Command::AuthChange(_) | Command::Login(_) => Rights::CLUSTER_VERSION,
     }
 }
 
@@ -100,6 +104,29 @@ impl Inner {
     fn max_cluster_version(&self) -> u32 {
         let limit = self.resource_limits.max_cluster_version.map_or(u32::MAX, NonZeroU32::get);
         limit.min(CLUSTER_VERSION_MAX)
+    }
+
+    /// Newest version that all members agree to.
+    fn supported_version(&self) -> u32 {
+        // Learners count, too: they apply the same entries as voters.
+        let supported = self.consensus.members().into_iter().map(|member| member.member.max_cluster_version);
+        // This member may not have announced its own limit yet.
+        supported.min().unwrap_or_default().min(self.max_cluster_version())
+    }
+
+    /// Raises the cluster version to the first one with users, if all members agree to it.
+    pub(super) async fn raise_version_for_rights(&self) -> Result<()> {
+        let version = Rights::CLUSTER_VERSION;
+        let supported = async {
+            while self.supported_version() < version {
+                tokio::time::sleep(TICK / 20).await;
+            }
+        };
+        tokio::time::timeout(ANNOUNCEMENT_WAIT, supported).await.map_err(|_| AuthError::VersionHeldBack)?;
+
+        self.propose(Command::ClusterVersion(ClusterVersion { version }), None).await?;
+        tracing::info!(version, "users and roles need this cluster version; it is in use now");
+        Ok(())
     }
 
     /// Rejects a command that not all members support.

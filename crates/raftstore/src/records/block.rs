@@ -34,6 +34,8 @@ const COMPRESSED: u32 = 1 << 31;
 
 /// Key of the metadata.
 pub(super) const META_KEY: &[u8] = b"m";
+/// Key of the users, roles and tenants. It is missing if there have never been any.
+pub(super) const RIGHTS_KEY: &[u8] = b"a";
 /// Key that marks a disk that was not completed.
 pub(super) const UNFINISHED_KEY: &[u8] = b"u";
 /// Keys of blocks.

@@ -1,7 +1,7 @@
 //! Creates a state database, empty or from a snapshot. It is valid only once it is finished: the metadata is written
 //! last.
 
-use super::block::{META_KEY, UNFINISHED_KEY};
+use super::block::{META_KEY, RIGHTS_KEY, UNFINISHED_KEY};
 use super::block_index::{BlockIndex, BlockPacker};
 use super::lease_set::LeaseChecksums;
 use super::metadata::{DiskMetadata, SetChecksum, StateMetadata};
@@ -106,6 +106,9 @@ impl DiskBuilder {
         // One atomic batch turns the incomplete database into a valid one.
         let meta = DiskMetadata { metadata: metadata.clone(), records: self.records, leases: checksums };
         self.packer.batch.put(META_KEY.to_vec(), meta.encode());
+        if !metadata.rights.encoded().is_empty() {
+            self.packer.batch.put(RIGHTS_KEY.to_vec(), metadata.rights.encoded().to_vec());
+        }
         self.packer.batch.remove(UNFINISHED_KEY.to_vec());
         self.write()?;
 

@@ -1,7 +1,7 @@
 //! Loads and verifies an existing state database. sled may lose data silently, so everything is read: each record's
 //! checksum must be right, and records and leases must match the checksums in the metadata, which is written last.
 
-use super::block::{self, BLOCK_KEYS, BlockHead, DEAD_KEYS, META_KEY, UNFINISHED_KEY};
+use super::block::{self, BLOCK_KEYS, BlockHead, DEAD_KEYS, META_KEY, RIGHTS_KEY, UNFINISHED_KEY};
 use super::block_index::{BlockEntry, BlockIndex};
 use super::lease_set::{CHECKPOINT_KEYS, LEASE_KEYS, LeaseChecksums, LeaseReader};
 use super::metadata::{self, DiskMetadata, SetChecksum, StateMetadata};
@@ -46,8 +46,8 @@ pub(super) fn load(disk: &dyn Disk, visit: VisitRecord<'_>) -> Result<Option<Loa
         return Ok(None);
     };
 
-    let meta =
-        DiskMetadata::decode(meta).map_err(|reason| LoadError::Damaged(format!("the metadata: {reason}")))?;
+    let meta = DiskMetadata::decode(meta, &disk.get(RIGHTS_KEY)?.unwrap_or_default())
+        .map_err(|reason| LoadError::Damaged(format!("the metadata: {reason}")))?;
 
     let mut reader = DiskReader {
         meta,

@@ -5,13 +5,17 @@
 //! format u32 | applied: 1 or 0 for none u8, term u64, index u64 | revision u64 | compacted u64 | cluster version u32
 //! | membership: entry as above, then length u32 (all ones for none), bytes
 //! disk: metadata | records: count u64, sum u128 | leases: the same | from cluster version 2 on, checkpoints: the same
-//! | crc32c u32
+//! | from cluster version 4 on, crc32c of the rights u32 | crc32c u32
 //! ```
+//!
+//! The rights (users, roles and tenants) are large and rarely change, so they have a key of their own in the database.
 
 use super::lease_set::LeaseChecksums;
 use crate::key_index::{ChangeId, Checkpoint};
 use crate::log::EntryId;
+use crate::state_machine::auth::Rights;
 use bytes::{Buf, BufMut, Bytes, TryGetError};
+use std::sync::Arc;
 
 /// Format version of the state database. A database with another one is rebuilt from a snapshot.
 const FORMAT: u32 = 1;
@@ -25,6 +29,8 @@ pub(crate) struct StateMetadata {
     pub(crate) compacted: u64,
     pub(crate) cluster_version: u32,
     pub(crate) membership: Option<(EntryId, Bytes)>,
+    /// Empty below [`Rights::CLUSTER_VERSION`]. [`encode`](Self::encode) and [`decode`](Self::decode) leave them out.
+    pub(crate) rights: Arc<Rights>,
 }
 
 /// Metadata of the state database.
@@ -41,7 +47,13 @@ impl StateMetadata {
         self.cluster_version >= Checkpoint::CLUSTER_VERSION
     }
 
+    /// Whether there may be users, roles and tenants.
+    pub(crate) fn has_rights(&self) -> bool {
+        self.cluster_version >= Rights::CLUSTER_VERSION
+    }
+
     pub(crate) fn encode(&self, into: &mut Vec<u8>) {
+        assert!(self.has_rights() || self.rights.encoded().is_empty(), "the users would not be stored");
         put_entry_id(into, self.applied);
         into.put_u64_le(self.revision);
         into.put_u64_le(self.compacted);
@@ -79,7 +91,14 @@ impl StateMetadata {
                 Some((entry_id, Bytes::copy_from_slice(&from.split_to(length))))
             }
         };
-        Ok(StateMetadata { applied, revision, compacted, cluster_version, membership })
+        Ok(StateMetadata {
+            applied,
+            revision,
+            compacted,
+            cluster_version,
+            membership,
+            rights: Arc::default(),
+        })
     }
 }
 
@@ -98,14 +117,17 @@ impl DiskMetadata {
         if self.metadata.has_checkpoints() {
             put(&self.leases.checkpoints);
         }
+        if self.metadata.has_rights() {
+            bytes.put_u32_le(crc32c::crc32c(self.metadata.rights.encoded()));
+        }
 
         let crc = crc32c::crc32c(&bytes);
         bytes.put_u32_le(crc);
         bytes
     }
 
-    /// Decodes the metadata, or returns what is wrong.
-    pub(super) fn decode(bytes: Vec<u8>) -> Result<DiskMetadata, String> {
+    /// Decodes the metadata and the rights, or returns what is wrong.
+    pub(super) fn decode(bytes: Vec<u8>, rights: &[u8]) -> Result<DiskMetadata, String> {
         let bytes = Bytes::from(bytes);
         let Some(length) = bytes.len().checked_sub(4) else { return Err("cut short".to_owned()) };
         let mut content = bytes.slice(..length);
@@ -119,11 +141,18 @@ impl DiskMetadata {
             return Err(format!("format {format}, which this version does not know"));
         }
 
-        DiskMetadata::decode_content(content).map_err(|error| error.to_string())
+        let mut decoded = DiskMetadata::decode_content(&mut content).map_err(|error| error.to_string())?;
+        if decoded.metadata.has_rights() {
+            if content.try_get_u32_le() != Ok(crc32c::crc32c(rights)) {
+                return Err("a wrong checksum of the users and roles".to_owned());
+            }
+            decoded.metadata.rights = Arc::new(Rights::decode(rights).map_err(|error| error.to_string())?);
+        }
+        Ok(decoded)
     }
 
-    fn decode_content(mut content: Bytes) -> Result<DiskMetadata, TryGetError> {
-        let metadata = StateMetadata::decode(&mut content)?;
+    fn decode_content(content: &mut Bytes) -> Result<DiskMetadata, TryGetError> {
+        let metadata = StateMetadata::decode(content)?;
         let mut set_checksum =
             || Ok(SetChecksum { count: content.try_get_u64_le()?, sum: content.try_get_u128_le()? });
         let records = set_checksum()?;
@@ -203,6 +232,7 @@ mod tests {
                 compacted: 2,
                 cluster_version,
                 membership,
+                rights: Arc::default(),
             };
             let records = SetChecksum { count: 5, sum: u128::MAX - 1 };
             let checkpoints = if cluster_version < 2 { SetChecksum::default() } else { records };
@@ -210,13 +240,13 @@ mod tests {
             let disk_metadata = DiskMetadata { metadata, records, leases };
 
             let bytes = disk_metadata.encode();
-            assert_eq!(DiskMetadata::decode(bytes.clone()).unwrap(), disk_metadata);
+            assert_eq!(DiskMetadata::decode(bytes.clone(), b"").unwrap(), disk_metadata);
 
             for at in 0..bytes.len() {
                 let mut damaged = bytes.clone();
                 damaged[at] ^= 4;
-                assert!(DiskMetadata::decode(damaged).is_err());
-                assert!(DiskMetadata::decode(bytes[..at].to_vec()).is_err());
+                assert!(DiskMetadata::decode(damaged, b"").is_err());
+                assert!(DiskMetadata::decode(bytes[..at].to_vec(), b"").is_err());
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Writes queued changes to the state database, in atomic batches that each lead to a consistent state.
 
 use super::Shared;
-use super::block::{self, Block, META_KEY};
+use super::block::{self, Block, META_KEY, RIGHTS_KEY};
 use super::block_index::{BlockEntry, BlockPacker};
 use super::lease_set::LeaseChecksums;
 use super::metadata::{self, DiskMetadata, SetChecksum, StateMetadata};
@@ -100,6 +100,7 @@ impl Writer {
         let all_cleared: Vec<ChangeId> = removed.keys().copied().collect();
 
         let mut packer = BlockPacker::new(self.compression.is_on());
+        let stored_rights = Arc::clone(&self.metadata.rights);
         for item in items {
             let Item::Applied { metadata, changes, leases } = item else { continue };
             self.metadata = metadata;
@@ -134,6 +135,9 @@ impl Writer {
         let meta =
             DiskMetadata { metadata: self.metadata.clone(), records: self.records, leases: self.leases };
         packer.batch.put(META_KEY.to_vec(), meta.encode());
+        if self.metadata.rights != stored_rights {
+            packer.batch.put(RIGHTS_KEY.to_vec(), self.metadata.rights.encoded().to_vec());
+        }
 
         self.unflushed += packer.bytes;
         let counters = &self.shared.counters;

@@ -3,11 +3,11 @@
 use super::authority::AuthorityFilter;
 use super::listener::{Listener, Listening};
 use super::rejection_log::Rejections;
-use crate::call_memory::{Client, ClientFlows};
+use crate::call_memory::{Client, ClientFlows, ConnectionInfo};
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream::{self, Stream, StreamExt};
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
-use pintle_tls::ServerTls;
+use pintle_tls::{Certificate, ServerTls};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::Pin;
@@ -18,6 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::transport::server::Connected;
@@ -39,6 +40,7 @@ pub(super) struct Connection {
     authority_filter: Option<Box<AuthorityFilter>>,
     /// `None` on a listener without a memory budget.
     client: Option<Client>,
+    certificate_name: Arc<str>,
     /// Completes when the budget closes the connection.
     closing: Option<Fuse<BoxFuture<'static, ()>>>,
 }
@@ -47,10 +49,16 @@ impl Connection {
     fn new(
         stream: Box<dyn Duplex>,
         address: IpAddr,
+        certificate_name: Arc<str>,
         budget: Option<&Arc<MemoryBudget>>,
     ) -> Result<Connection, NoMemory> {
-        let mut connection =
-            Connection { stream, authority_filter: Some(Box::default()), client: None, closing: None };
+        let mut connection = Connection {
+            stream,
+            authority_filter: Some(Box::default()),
+            client: None,
+            certificate_name,
+            closing: None,
+        };
 
         if let Some(budget) = budget {
             let open = budget.connect()?;
@@ -157,7 +165,8 @@ impl Accepting {
 
     async fn handshake(&self, connection: Box<dyn Duplex>, client: IpAddr) {
         let Some(tls) = &self.tls else {
-            pass_on(&self.ready, Connection::new(connection, client, self.memory.as_ref())).await;
+            pass_on(&self.ready, Connection::new(connection, client, Arc::default(), self.memory.as_ref()))
+                .await;
             return;
         };
 
@@ -176,15 +185,23 @@ impl Accepting {
             let handshake = TlsAcceptor::from(config).accept(connection);
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
                 Ok(Ok(stream)) => {
-                    let tracked = tls.track(stream.get_ref().1.peer_certificates().unwrap_or_default());
+                    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+                    let name = common_name(chain).unwrap_or_default();
+                    let tracked = tls.track(chain);
                     let stream = tracked.guard(stream);
-                    pass_on(&ready, Connection::new(Box::new(stream), client, memory.as_ref())).await
+                    pass_on(&ready, Connection::new(Box::new(stream), client, name, memory.as_ref())).await
                 }
                 Ok(Err(error)) => rejections.log(client, &url, &error),
                 Err(_) => tracing::debug!(%client, %url, "connection closed: TLS handshake timed out"),
             }
         });
     }
+}
+
+/// The Common Name of a client's certificate, which the handshake has verified.
+fn common_name(chain: &[CertificateDer<'static>]) -> Option<Arc<str>> {
+    let certificate = Certificate::parse(chain.first()?.clone()).ok()?;
+    Some(certificate.subject().common_name.as_str().into())
 }
 
 /// Hands a connection to the server.
@@ -197,10 +214,10 @@ async fn pass_on(ready: &mpsc::Sender<Connection>, connection: Result<Connection
 }
 
 impl Connected for Connection {
-    type ConnectInfo = Option<Client>;
+    type ConnectInfo = ConnectionInfo;
 
-    fn connect_info(&self) -> Option<Client> {
-        self.client.clone()
+    fn connect_info(&self) -> ConnectionInfo {
+        ConnectionInfo { client: self.client.clone(), certificate_name: self.certificate_name.clone() }
     }
 }
 

@@ -3,7 +3,7 @@
 //! A call of the KV service is rejected before its message is decoded, so it certainly has no effect. Other
 //! calls are only counted: watches, keep-alives of leases and health checks go on.
 
-use crate::call_memory::{CallMemory, Client};
+use crate::call_memory::{CallMemory, ConnectionInfo};
 use crate::node::NodeError;
 use bytes::Bytes;
 use http::Request;
@@ -25,7 +25,8 @@ pub(super) const BATCH_SERVICE: &str = "/pintle.batch.Batch/";
 /// # Errors
 /// `etcdserver: too many requests`.
 pub(super) fn begin_call(request: &mut Request<Body>) -> Result<Option<Arc<RequestMemory>>, Status> {
-    let Some(Some(client)) = request.extensions_mut().remove::<Option<Client>>() else { return Ok(None) };
+    let connection = request.extensions_mut().get_mut::<ConnectionInfo>();
+    let Some(client) = connection.and_then(|connection| connection.client.take()) else { return Ok(None) };
     let header_bytes = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
 
     if request.uri().path().starts_with(KV_SERVICE) {

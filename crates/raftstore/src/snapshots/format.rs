@@ -5,6 +5,7 @@
 //! chunk     kind u8 | length u32 (of the body) | crc32c u32 (of offset, kind and body) | body
 //! metadata  as in the state database | leases: count u64, then id i64, TTL i64 each
 //!           | from cluster version 2 on, checkpoint of each lease: number u64 (0 for none), remaining milliseconds u64
+//!           | from cluster version 4 on, rights: length u64, then a `pintle.tenants.AuthState`
 //! records   frames: revision u64 | sub u32 | length u32 | record
 //! compressed records  only in format 2: the body of a chunk of records, compressed
 //! trailer   records: count u64, sum u128 | length of the file u64
@@ -16,7 +17,10 @@ use super::SnapshotError;
 use crate::compression::{self, Compressor};
 use crate::key_index::{Checkpoint, LeaseRecord, Record};
 use crate::records::{SetChecksum, StateMetadata, record_hash};
+use crate::state_machine::auth::Rights;
 use bytes::{Buf, BufMut, Bytes, TryGetError};
+use std::error::Error;
+use std::sync::Arc;
 
 /// First bytes of a snapshot file.
 pub(crate) const MAGIC: &[u8; 8] = b"PNTLSNAP";
@@ -110,11 +114,17 @@ impl SnapshotHeader {
                 bytes.put_u64_le(remaining_millis);
             }
         }
+
+        // Last, so that an earlier release can decode the rest, and then rejects the cluster version.
+        if self.metadata.has_rights() {
+            bytes.put_u64_le(self.metadata.rights.encoded().len() as u64);
+            bytes.put_slice(self.metadata.rights.encoded());
+        }
         bytes
     }
 
-    pub(super) fn decode(mut body: Bytes) -> Result<SnapshotHeader, TryGetError> {
-        let metadata = StateMetadata::decode(&mut body)?;
+    pub(super) fn decode(mut body: Bytes) -> Result<SnapshotHeader, Box<dyn Error>> {
+        let mut metadata = StateMetadata::decode(&mut body)?;
 
         let count = body.try_get_u64_le()?;
         let mut leases = Vec::new();
@@ -130,6 +140,12 @@ impl SnapshotHeader {
                     lease.checkpoint = Some(Checkpoint { number, remaining_millis });
                 }
             }
+        }
+
+        if metadata.has_rights() {
+            let length = usize::try_from(body.try_get_u64_le()?)?;
+            let encoded = body.get(..length).ok_or("the users and roles are truncated")?;
+            metadata.rights = Arc::new(Rights::decode(encoded)?);
         }
         Ok(SnapshotHeader { metadata, leases })
     }
@@ -251,8 +267,14 @@ mod tests {
     use super::*;
 
     fn header(cluster_version: u32, checkpoint: Option<Checkpoint>) -> SnapshotHeader {
-        let metadata =
-            StateMetadata { applied: None, revision: 5, compacted: 2, cluster_version, membership: None };
+        let metadata = StateMetadata {
+            applied: None,
+            revision: 5,
+            compacted: 2,
+            cluster_version,
+            membership: None,
+            rights: Default::default(),
+        };
         let leases = vec![LeaseRecord::new(1, 60), LeaseRecord { id: 2, ttl: 3600, checkpoint }];
         SnapshotHeader { metadata, leases }
     }

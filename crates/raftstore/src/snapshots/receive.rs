@@ -137,8 +137,14 @@ mod tests {
     /// Returns a snapshot file with this cluster version.
     fn snapshot(cluster_version: u32) -> Vec<u8> {
         let applied = Some(EntryId { term: 1, index: 7 });
-        let metadata =
-            StateMetadata { applied, revision: 5, compacted: 0, cluster_version, membership: None };
+        let metadata = StateMetadata {
+            applied,
+            revision: 5,
+            compacted: 0,
+            cluster_version,
+            membership: None,
+            rights: Default::default(),
+        };
         let mut bytes = Vec::new();
         let mut sink = |part: &[u8], _| {
             bytes.extend_from_slice(part);

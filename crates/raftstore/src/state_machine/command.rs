@@ -40,7 +40,7 @@ fn decode_deepest(bytes: Bytes) -> Option<Command> {
     }
 
     let txn = TxnRequest::decode(txn).ok()?;
-    Some(Command { command: Some(Body::Txn(txn)) })
+    Some(Command { command: Some(Body::Txn(txn)), ..Command::default() })
 }
 
 /// Number of compares and operations of a transaction, including nested ones.
@@ -50,6 +50,21 @@ pub fn operations(txn: &TxnRequest) -> usize {
         _ => 0,
     });
     txn.compare.len() + txn.success.len() + txn.failure.len() + inner.sum::<usize>()
+}
+
+/// Calls `visit` with `key` and `range_end` of each compare and operation, including nested transactions.
+pub(crate) fn for_each_range<'a>(txn: &'a TxnRequest, visit: &mut impl FnMut(&'a Bytes, &'a Bytes)) {
+    for compare in &txn.compare {
+        visit(&compare.key, &compare.range_end);
+    }
+    for operation in txn.success.iter().chain(&txn.failure) {
+        match &operation.request {
+            Some(Request::RequestRange(range)) => visit(&range.key, &range.range_end),
+            Some(Request::RequestDeleteRange(delete)) => visit(&delete.key, &delete.range_end),
+            Some(Request::RequestTxn(inner)) => for_each_range(inner, visit),
+            Some(Request::RequestPut(_)) | None => {}
+        }
+    }
 }
 
 #[cfg(test)]
@@ -83,7 +98,7 @@ mod tests {
     }
 
     fn encoded(txn: TxnRequest) -> Bytes {
-        Command { command: Some(Body::Txn(txn)) }.encode_to_vec().into()
+        Command { command: Some(Body::Txn(txn)), ..Command::default() }.encode_to_vec().into()
     }
 
     #[test]

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use pintle_wire::pintle::command::{CheckpointedLease, LeaseCheckpoint};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::ops::RangeInclusive;
 
 /// One lease.
 #[derive(Clone, Debug)]
@@ -77,6 +78,16 @@ impl Leases {
     /// Number of leases.
     pub fn count(&self) -> usize {
         self.by_id.len()
+    }
+
+    /// Number of leases with these IDs.
+    pub fn count_in(&self, ids: RangeInclusive<i64>) -> usize {
+        self.by_id.range(ids).count()
+    }
+
+    /// All leases with their keys, by ID.
+    pub fn all(&self) -> impl Iterator<Item = &Lease> {
+        self.by_id.values()
     }
 
     /// The lease of this id.

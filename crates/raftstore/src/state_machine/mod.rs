@@ -9,11 +9,13 @@
 //! It must not depend on clocks, random numbers, the order of hash maps, or limits set by flags: those are checked
 //! before a command is proposed. An unknown command stops the member.
 
+pub mod auth;
 mod command;
 mod leases;
 mod range;
 mod txn;
 
+pub(crate) use command::for_each_range;
 pub use command::{NESTED_TXNS_MAX, decode, operations};
 pub use leases::{GrantedLease, Lease, Leases};
 pub use range::{Selection, select, select_chunk};
@@ -22,9 +24,11 @@ pub use txn::{ReadTxn, select_read_txn};
 
 use crate::disk::DiskError;
 use crate::key_index::{Change, Damaged, KeyIndex, LeaseRecord, PackedKey, RecordReader};
+use auth::{AuthError, Rights};
 use pintle_wire::etcdserverpb::{LeaseGrantRequest, TxnResponse};
 use pintle_wire::pintle::command::Command;
 use pintle_wire::pintle::command::command::Command as Body;
+use std::sync::Arc;
 
 /// Newest cluster version that this program supports.
 ///
@@ -33,7 +37,8 @@ use pintle_wire::pintle::command::command::Command as Body;
 /// | 1 | members announce the version that they support |
 /// | 2 | checkpoints of leases |
 /// | 3 | compressed logs, state databases, snapshots and backups; value files beside sled |
-pub const CLUSTER_VERSION_MAX: u32 = 3;
+/// | 4 | users, roles and tenants. A cluster goes to this version only when it gets the first of them |
+pub const CLUSTER_VERSION_MAX: u32 = 4;
 
 /// Revision of an empty store.
 const FIRST_REVISION: u64 = 1;
@@ -51,6 +56,8 @@ pub struct State {
     pub leases: Leases,
     /// Cluster version, which every member supports.
     pub cluster_version: u32,
+    /// Users, roles and tenants.
+    pub rights: Arc<Rights>,
 }
 
 /// Exclusive access to the state while a command is applied. A command with many changes releases it in between; others
@@ -123,6 +130,9 @@ pub enum CommandError {
     /// A put that keeps the value or lease of a key that does not exist.
     #[error("etcdserver: key not found")]
     KeyNotFound,
+    /// The user lacks a permission, or a change of users and roles is invalid.
+    #[error("{}", auth::error_text(*.0))]
+    Auth(AuthError),
 }
 
 /// Why a member must stop.
@@ -153,6 +163,7 @@ impl Default for State {
             index: KeyIndex::default(),
             leases: Leases::default(),
             cluster_version: 0,
+            rights: Arc::default(),
         }
     }
 }
@@ -168,7 +179,14 @@ pub fn apply(
     command: Command,
     is_awaited: bool,
 ) -> Result<Applied, ApplyError> {
-    match command.command.ok_or(ApplyError::UnknownCommand)? {
+    let body = command.command.ok_or(ApplyError::UnknownCommand)?;
+    if !command.is_from_member
+        && let Err(error) = guard.state().check_command(&command.user, &body)
+    {
+        return Ok(without_changes(Err(CommandError::Auth(error))));
+    }
+
+    match body {
         Body::Txn(request) => {
             let mut writer = txn::TxnWriter::begin(guard, values, is_awaited);
             match writer.run(&request)? {
@@ -183,6 +201,15 @@ pub fn apply(
             guard.state_mut().leases.checkpoint(&command);
             Ok(without_changes(Ok(CommandResponse::Done)))
         }
+        Body::AuthChange(command) => {
+            let changed = guard.state().rights.changed(command.change.ok_or(ApplyError::UnknownCommand)?);
+            let applied = changed.map(|rights| guard.state_mut().set_rights(Arc::new(rights)));
+            Ok(without_changes(applied.map(|()| CommandResponse::Done).map_err(CommandError::Auth)))
+        }
+        Body::Login(login) if guard.state().rights.accepts_login(&login.user, &login.password) => {
+            Ok(without_changes(Ok(CommandResponse::Done)))
+        }
+        Body::Login(_) => Ok(without_changes(Err(CommandError::Auth(AuthError::WrongPassword)))),
         Body::ClusterVersion(request) if request.version > CLUSTER_VERSION_MAX => {
             Err(ApplyError::UnknownCommand)
         }
@@ -215,6 +242,12 @@ impl State {
     /// As [`apply`].
     pub fn apply(&mut self, values: &dyn RecordReader, command: Command) -> Result<Applied, ApplyError> {
         apply(self, values, command, true)
+    }
+
+    /// Replaces the users, roles and tenants. The keys of a new tenant are counted.
+    pub(crate) fn set_rights(&mut self, rights: Arc<Rights>) {
+        self.index.measure_directories(rights.state().tenants.iter().map(|tenant| tenant.name.as_bytes()));
+        self.rights = rights;
     }
 
     /// Sets the compacted revision. The caller removes older versions.
@@ -312,14 +345,20 @@ mod tests {
 
     fn txn(requests: impl IntoIterator<Item = Request>) -> Command {
         let success = requests.into_iter().map(|request| RequestOp { request: Some(request) }).collect();
-        Command { command: Some(Body::Txn(TxnRequest { success, ..TxnRequest::default() })) }
+        Command {
+            command: Some(Body::Txn(TxnRequest { success, ..TxnRequest::default() })),
+            ..Command::default()
+        }
     }
 
     #[test]
     fn readers_see_all_changes_of_a_long_command_or_none() {
         let mut recorded = Recorded { state: State::default(), seen: Vec::new() };
         let grant = LeaseGrantRequest { id: 7, ttl: 1 };
-        recorded.state.apply(&NoRecords, Command { command: Some(Body::LeaseGrant(grant)) }).unwrap();
+        recorded
+            .state
+            .apply(&NoRecords, Command { command: Some(Body::LeaseGrant(grant)), ..Command::default() })
+            .unwrap();
 
         let puts = (0..5000).map(|number| {
             let key = format!("{number:04}").into();
@@ -328,7 +367,8 @@ mod tests {
         apply(&mut recorded, &NoRecords, txn(puts), true).unwrap();
         assert_eq!(std::mem::take(&mut recorded.seen), [(1, 0, 1); 4]);
 
-        let revoke = Command { command: Some(Body::LeaseRevoke(LeaseRevoke { id: 7 })) };
+        let revoke =
+            Command { command: Some(Body::LeaseRevoke(LeaseRevoke { id: 7 })), ..Command::default() };
         assert_eq!(apply(&mut recorded, &NoRecords, revoke, true).unwrap().changes.len(), 2500);
         assert_eq!(std::mem::take(&mut recorded.seen), [(2, 5000, 1); 2]);
         assert_eq!(keys(&recorded.state).len(), 2500);

@@ -6,11 +6,12 @@ use crate::crash_point::CrashPoint;
 use crate::key_index::{Change, Span};
 use crate::log::EntryId;
 use crate::records::{LeaseChange, Records};
-use crate::state_machine::{self, Applied, ApplyError, State, StateGuard, decode, operations};
+use crate::state_machine::{
+    self, Applied, ApplyError, State, StateGuard, decode, for_each_range, operations,
+};
 use bytes::Bytes;
 use parking_lot::RwLockWriteGuard;
 use pintle_wire::etcdserverpb::TxnRequest;
-use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::pintle::command::Command;
 use pintle_wire::pintle::command::command::Command as Body;
 use std::sync::Arc;
@@ -103,7 +104,7 @@ fn apply_all(shared: &Shared, batch: EntryBatch) -> Result<BatchOutcome, ApplyEr
                 Outcome::NOTHING
             }
             DecodedEntry::Command { command, is_awaited } => {
-                apply_command(&mut inner, &records, command, is_awaited)?
+                apply_command(shared, &mut inner, &records, command, is_awaited)?
             }
         };
 
@@ -138,6 +139,7 @@ impl Outcome {
 }
 
 fn apply_command(
+    shared: &Shared,
     inner: &mut RwLockWriteGuard<'_, StoreState>,
     records: &Records,
     command: Command,
@@ -148,7 +150,16 @@ fn apply_command(
     let before: Vec<_> =
         changed_leases(&command).into_iter().map(|id| (id, lease_record(&inner.state, id))).collect();
 
+    let changes_rights = matches!(command.command, Some(Body::AuthChange(_)));
+    let login = if let Some(Body::Login(login)) = &command.command { Some(login.clone()) } else { None };
+
     let Applied { result, changes } = state_machine::apply(inner, records, command, is_awaited)?;
+    if changes_rights {
+        shared.announce_rights(&inner.state.rights);
+    }
+    if let (Some(login), Ok(_)) = (&login, &result) {
+        shared.tokens.add(login);
+    }
 
     let leases =
         before.into_iter().map(|(id, before)| LeaseChange { before, after: lease_record(&inner.state, id) });
@@ -168,7 +179,10 @@ fn changed_leases(command: &Command) -> Vec<i64> {
         Some(Body::LeaseGrant(grant)) => vec![grant.id],
         Some(Body::LeaseRevoke(revoke)) => vec![revoke.id],
         Some(Body::LeaseCheckpoint(checkpoint)) => checkpoint.leases.iter().map(|lease| lease.id).collect(),
-        Some(Body::Txn(_) | Body::Compact(_) | Body::ClusterVersion(_)) | None => Vec::new(),
+        Some(
+            Body::Txn(_) | Body::Compact(_) | Body::ClusterVersion(_) | Body::AuthChange(_) | Body::Login(_),
+        )
+        | None => Vec::new(),
     }
 }
 
@@ -267,22 +281,9 @@ impl Store {
                 let inner = self.shared.state.read();
                 inner.state.leases.get(revoke.id).map_or(1, |lease| lease.keys.len())
             }
+            // It merges the permissions of all users, and may count the keys of a tenant.
+            Some(Body::AuthChange(_)) => LONG + 1,
             _ => 1,
-        }
-    }
-}
-
-/// Calls `visit` with `key` and `range_end` of each compare and operation, including nested transactions.
-fn for_each_range<'a>(txn: &'a TxnRequest, visit: &mut impl FnMut(&'a Bytes, &'a Bytes)) {
-    for compare in &txn.compare {
-        visit(&compare.key, &compare.range_end);
-    }
-    for operation in txn.success.iter().chain(&txn.failure) {
-        match &operation.request {
-            Some(Request::RequestRange(range)) => visit(&range.key, &range.range_end),
-            Some(Request::RequestDeleteRange(delete)) => visit(&delete.key, &delete.range_end),
-            Some(Request::RequestTxn(inner)) => for_each_range(inner, visit),
-            Some(Request::RequestPut(_)) | None => {}
         }
     }
 }

@@ -25,6 +25,7 @@ mod scan;
 mod scrub;
 mod shared;
 mod snapshot;
+mod tokens;
 
 pub use apply::{CommittedEntry, EntryBatch};
 pub use defragment::DefragmentError;
@@ -39,7 +40,7 @@ use crate::key_index::{Damaged, LeaseRecord};
 use crate::log::EntryId;
 use crate::records::{RecordLimits, Records};
 use crate::snapshots::{SnapshotError, SnapshotFile};
-use crate::state_machine::{CommandError, CommandResponse, GrantedLease, Lease};
+use crate::state_machine::{CommandError, CommandResponse, GrantedLease, Lease, State};
 use crate::watch::{WatchOptions, Watcher};
 use bytes::Bytes;
 use compaction_gc::CompactionGc;
@@ -248,6 +249,20 @@ impl Store {
     /// Cluster version: the newest version that all members support.
     pub fn cluster_version(&self) -> u32 {
         self.shared.state.read().state.cluster_version
+    }
+
+    /// Reads the state. No entry is applied meanwhile, so `read` must be short.
+    pub(crate) fn with_state<T>(&self, read: impl FnOnce(&State) -> T) -> T {
+        read(&self.shared.state.read().state)
+    }
+
+    pub(crate) fn tokens(&self) -> &tokens::Tokens {
+        &self.shared.tokens
+    }
+
+    /// Returns a receiver that is notified of each change of users, roles and tenants.
+    pub(crate) fn rights_changes(&self) -> tokio::sync::watch::Receiver<()> {
+        self.shared.rights_changed.subscribe()
     }
 
     /// Begins a watch.

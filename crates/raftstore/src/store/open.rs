@@ -202,8 +202,9 @@ pub(super) fn from_snapshot(
 }
 
 fn empty(options: &Options, counters: &Arc<Counters>) -> Result<StoreState, InstallError> {
-    let State { revision, compacted, cluster_version, .. } = State::default();
-    let metadata = StateMetadata { applied: None, revision, compacted, cluster_version, membership: None };
+    let State { revision, compacted, cluster_version, rights, .. } = State::default();
+    let metadata =
+        StateMetadata { applied: None, revision, compacted, cluster_version, membership: None, rights };
     on_new_disk(options, |disk| {
         let disk_builder = DiskBuilder::new(disk, options.compression.clone())?;
         let limits = options.memory_limits.limits();
@@ -306,6 +307,7 @@ impl StateBuilder {
         self.state.compacted = metadata.compacted;
         self.state.cluster_version = metadata.cluster_version;
         self.state.leases = self.leases(leases);
+        self.state.set_rights(Arc::clone(&metadata.rights));
 
         StoreState {
             state: self.state,

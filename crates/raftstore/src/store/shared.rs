@@ -2,23 +2,29 @@
 
 use super::Options;
 use super::compression_gain::CompressionGain;
+use super::tokens::Tokens;
 use crate::counters::Counters;
 use crate::disk::DiskError;
 use crate::key_index::{ChangeId, Damaged, LeaseRecord};
 use crate::log::EntryId;
 use crate::records::{Records, StateMetadata};
 use crate::state_machine::State;
+use crate::state_machine::auth::Rights;
 use crate::watch::{WatchSource, WatcherGroups};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
+use tokio::sync::watch;
 
 /// State shared by the store, its watchers and the compaction.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) state: RwLock<StoreState>,
     pub(super) watcher_groups: WatcherGroups,
+    pub(super) tokens: Tokens,
+    /// Tells watch streams that they must check their permissions again.
+    pub(super) rights_changed: watch::Sender<()>,
     pub(super) pins: Pins,
     pub(super) counters: Arc<Counters>,
     /// Set when an entry could not be applied: the state may be inconsistent and must not be read.
@@ -63,6 +69,7 @@ impl StoreState {
             compacted: self.state.compacted,
             cluster_version: self.state.cluster_version,
             membership: self.membership.clone(),
+            rights: Arc::clone(&self.state.rights),
         }
     }
 
@@ -78,6 +85,8 @@ impl Shared {
         Shared {
             state: RwLock::new(opened),
             watcher_groups,
+            tokens: Tokens::default(),
+            rights_changed: watch::Sender::new(()),
             pins: Pins::default(),
             counters,
             stopped: AtomicBool::new(false),
@@ -107,6 +116,13 @@ impl Shared {
                 outcome => return outcome,
             }
         }
+    }
+
+    /// Ends the tokens and watches that new rights no longer permit. The state must be locked, so that nobody sees a
+    /// later write before this announcement.
+    pub(super) fn announce_rights(&self, rights: &Rights) {
+        self.tokens.retain_valid(rights);
+        self.rights_changed.send_replace(());
     }
 
     pub(super) fn is_stopped(&self) -> bool {

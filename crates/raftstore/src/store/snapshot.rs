@@ -196,6 +196,7 @@ impl Store {
         let revision = restored.state.revision;
         let before = {
             let mut current = shared.state.write();
+            shared.announce_rights(&restored.state.rights);
             std::mem::replace(&mut *current, restored)
         };
 

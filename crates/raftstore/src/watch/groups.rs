@@ -1,10 +1,10 @@
 //! Groups of watchers. Watchers of the same key range form a group, which remembers the latest revisions that match. So
 //! a watcher never reads changes of other keys.
 
-use crate::key_index::{Change, Span};
+use crate::key_index::{Change, Span, first_segment};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use tokio::sync::{Semaphore, watch};
@@ -13,6 +13,8 @@ use tokio::sync::{Semaphore, watch};
 const REMEMBERED: usize = 1024;
 /// Maximum number of watchers that read from disk at the same time.
 const READERS: usize = 4;
+/// Stands for the directory of a range that reaches beyond one. No segment of a key contains a slash.
+const NO_DIRECTORY: &[u8] = b"/";
 
 /// All groups of watchers.
 #[derive(Debug)]
@@ -28,8 +30,8 @@ pub(crate) struct WatcherGroups {
 #[derive(Debug, Default)]
 struct Groups {
     keys: HashMap<Bytes, Arc<WatcherGroup>>,
-    /// Groups of key ranges, and of all keys.
-    ranges: Vec<Arc<WatcherGroup>>,
+    /// Groups of key ranges, by their [`directory`]. So a write is not compared with the watches of other tenants.
+    ranges: BTreeMap<Vec<u8>, Vec<Arc<WatcherGroup>>>,
 }
 
 /// Watchers of the same key range.
@@ -69,7 +71,9 @@ impl WatcherGroups {
         let mut to_notify: Vec<&Arc<WatcherGroup>> = Vec::new();
         for change in revisions.iter().flat_map(|changes| changes.iter()) {
             let record = &change.record;
-            let ranges = groups.ranges.iter().filter(|group| group.span.contains(&record.key));
+            let own_directory = first_segment(&record.key).and_then(|name| groups.ranges.get(name));
+            let candidates = own_directory.into_iter().chain(groups.ranges.get(NO_DIRECTORY)).flatten();
+            let ranges = candidates.filter(|group| group.span.contains(&record.key));
             for group in groups.keys.get(&record.key).into_iter().chain(ranges) {
                 if group.add_match(record.version.at.revision) {
                     to_notify.push(group);
@@ -152,7 +156,7 @@ impl Groups {
     fn find(&self, span: &Span) -> Option<&Arc<WatcherGroup>> {
         match span {
             Span::Key(key) => self.keys.get(key),
-            _ => self.ranges.iter().find(|group| group.span == *span),
+            _ => self.ranges.get(directory(span))?.iter().find(|group| group.span == *span),
         }
     }
 
@@ -160,21 +164,31 @@ impl Groups {
         if let Span::Key(key) = &group.span {
             self.keys.insert(key.clone(), group);
         } else {
-            self.ranges.push(group);
+            self.ranges.entry(directory(&group.span).to_vec()).or_default().push(group);
         }
     }
 
     fn remove(&mut self, group: &Arc<WatcherGroup>) {
         if let Span::Key(key) = &group.span {
             self.keys.remove(key);
-        } else {
-            self.ranges.retain(|other| !Arc::ptr_eq(other, group));
+        } else if let Some(ranges) = self.ranges.get_mut(directory(&group.span)) {
+            ranges.retain(|other| !Arc::ptr_eq(other, group));
+            if ranges.is_empty() {
+                self.ranges.remove(directory(&group.span));
+            }
         }
     }
 
     fn all(&self) -> impl Iterator<Item = &Arc<WatcherGroup>> {
-        self.keys.values().chain(&self.ranges)
+        self.keys.values().chain(self.ranges.values().flatten())
     }
+}
+
+/// The first segment that all keys of a range share, or [`NO_DIRECTORY`].
+fn directory(span: &Span) -> &[u8] {
+    let Span::Between(start, end) = span else { return NO_DIRECTORY };
+    // The byte after the slash is the digit 0.
+    first_segment(start).filter(|name| *end <= [b"/", *name, b"0"].concat()).unwrap_or(NO_DIRECTORY)
 }
 
 impl WatcherGroup {

@@ -258,7 +258,8 @@ impl Members {
 
         let mut serving = JoinSet::new();
         let closing = CancellationToken::new();
-        let options = etcd_api::Options { progress_interval: Duration::from_millis(100) };
+        let options =
+            etcd_api::Options { progress_interval: Duration::from_millis(100), ..Default::default() };
         let clients = etcd_api::routes(node.clone(), options);
         let members = peers::routes(node.clone());
         let served = [(client_socket, clients), (peer_socket, members)];

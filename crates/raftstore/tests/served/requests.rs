@@ -180,7 +180,7 @@ async fn a_leader_that_has_resigned_and_stopped_lets_forwarded_writes_be_repeate
     former.stop().await;
 
     let write = command::Command::Txn(txn([Request::RequestPut(put("key", 0))]));
-    let command = Command { command: Some(write) }.encode_to_vec().into();
+    let command = Command { command: Some(write), ..Command::default() }.encode_to_vec().into();
     let error = former.propose_for_peer(ProposeRequest { command }).await.unwrap_err();
 
     assert!(matches!(error, PeerError::Rejected(Rejection::NotLeader(_))), "{error:?}");

@@ -1,14 +1,14 @@
 //! The cluster version rises when the last member supports it.
 
 use super::members::Members;
-use pintle_raftstore::node::CLUSTER_VERSION_MAX;
+use pintle_raftstore::node::CLUSTER_VERSION_WITHOUT_USERS;
 use pintle_testkit::eventually;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 pub(crate) async fn wait_for_newest_version(members: &Members) {
     for index in 0..3 {
-        eventually!(members.node(index).store().cluster_version() >= CLUSTER_VERSION_MAX).await;
+        eventually!(members.node(index).store().cluster_version() >= CLUSTER_VERSION_WITHOUT_USERS).await;
     }
 }
 
@@ -33,7 +33,7 @@ async fn the_version_rises_when_all_members_have_reported_their_support() {
     members.restart(index).await;
     members.leader().await;
     members.node(index).linearize().await.unwrap();
-    assert_eq!(members.node(index).store().cluster_version(), CLUSTER_VERSION_MAX);
+    assert_eq!(members.node(index).store().cluster_version(), CLUSTER_VERSION_WITHOUT_USERS);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

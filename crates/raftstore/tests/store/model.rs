@@ -244,7 +244,7 @@ pub(crate) fn raise_version(version: u32) -> Bytes {
 }
 
 fn encode(body: Body) -> Bytes {
-    Command { command: Some(body) }.encode_to_vec().into()
+    Command { command: Some(body), ..Command::default() }.encode_to_vec().into()
 }
 
 /// A value of which nothing, half or all can be compressed.

@@ -43,6 +43,8 @@ pub const METHODS: &[GrpcMethod] = &[
     GrpcMethod { service: "etcdserverpb.Auth", name: "RoleRevokePermission", kind: "unary" },
     GrpcMethod { service: "grpc.health.v1.Health", name: "Check", kind: "unary" },
     GrpcMethod { service: "grpc.health.v1.Health", name: "Watch", kind: "server_stream" },
+    GrpcMethod { service: "pintle.tenants.Tenants", name: "Get", kind: "unary" },
+    GrpcMethod { service: "pintle.tenants.Tenants", name: "Change", kind: "unary" },
     GrpcMethod { service: "pintle.scan.Scan", name: "Scan", kind: "server_stream" },
     GrpcMethod { service: "pintle.batch.Batch", name: "Calls", kind: "bidi_stream" },
 ];

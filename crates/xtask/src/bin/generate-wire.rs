@@ -7,7 +7,7 @@ use std::process::Command;
 use std::{env, fs};
 
 /// Modules that nothing uses. tonic generates the clients of all services of a package, or of none.
-const UNUSED_MODULES: [&str; 2] = ["pub mod auth_client {", "pub mod health_client {"];
+const UNUSED_MODULES: [&str; 1] = ["pub mod health_client {"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new("proto");
@@ -20,6 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "pintle/peer.proto",
         "pintle/scan.proto",
         "pintle/batch.proto",
+        "pintle/tenants.proto",
     ];
     let files = protox::compile(protocols, [root])?;
 

@@ -195,8 +195,14 @@ mod tests {
     #[test]
     fn an_incomplete_database_does_not_hide_the_one_before_it() {
         let directory = Copy::begin(&std::env::temp_dir()).unwrap();
-        let metadata =
-            StateMetadata { applied: None, revision: 1, compacted: 0, cluster_version: 1, membership: None };
+        let metadata = StateMetadata {
+            applied: None,
+            revision: 1,
+            compacted: 0,
+            cluster_version: 1,
+            membership: None,
+            rights: Default::default(),
+        };
 
         let volume = SledVolume::open_in(&directory.0, CACHE_BYTES).unwrap();
         let builder = DiskBuilder::new(volume.create().unwrap(), Compression::default()).unwrap();

@@ -28,10 +28,11 @@ impl Watch for Service {
         request: Request<Streaming<WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let is_leader_required = wants_leader(request.metadata());
-        let requests = self.admit(request)?;
+        self.check_admission(is_leader_required)?;
+        let credentials = self.credentials(&request);
 
         let service = Arc::new(self.clone());
-        let stream = ServerWatchStream::new(Arc::clone(&service), requests.boxed());
+        let stream = ServerWatchStream::new(Arc::clone(&service), credentials, request.into_inner().boxed());
         let responses = stream::unfold(Some(stream), |stream| async move {
             let mut stream = stream?;
             match stream.next().await {

@@ -1,19 +1,24 @@
 //! A watch stream: merges the client's requests and the results of its watches into one sequence of responses.
 
 use super::{event_responses, signed};
+use crate::etcd_api::interceptor::{Credentials, Needs};
 use crate::etcd_api::message_limit::stream_status;
 use crate::etcd_api::{OVERHEAD, Service};
 use crate::key_index::Span;
+use crate::node::{Node, NodeError};
 use crate::watch::{Coverage, EventBatch, SentRevision, WatchError, WatchOptions, Watcher};
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
+use pintle_storage::{Error, Reason};
 use pintle_wire::etcdserverpb::watch_create_request::FilterType;
 use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -26,6 +31,8 @@ const NO_WATCH: i64 = -1;
 /// A watch stream.
 pub(super) struct ServerWatchStream {
     service: Arc<Service>,
+    credentials: Credentials,
+    rights_changes: watch::Receiver<()>,
     requests: BoxStream<'static, Result<WatchRequest, Status>>,
     tasks: FuturesUnordered<BoxFuture<'static, (WatchTask, WatchOutcome)>>,
     watches: HashMap<i64, OpenWatch>,
@@ -41,15 +48,27 @@ pub(super) struct ServerWatchStream {
 struct OpenWatch {
     cancel: CancellationToken,
     sent: SentRevision,
+    permission: WatchPermission,
+}
+
+/// Who watches which keys. It is checked again whenever the rights change.
+struct WatchPermission {
+    client: Node,
+    key: Bytes,
+    range_end: Bytes,
+    _counted: Option<OwnedSemaphorePermit>,
 }
 
 impl ServerWatchStream {
     pub(super) fn new(
         service: Arc<Service>,
+        credentials: Credentials,
         requests: BoxStream<'static, Result<WatchRequest, Status>>,
     ) -> ServerWatchStream {
         ServerWatchStream {
+            rights_changes: service.node.store().rights_changes(),
             service,
+            credentials,
             // A client that half-closes the stream sends no more requests, but its watches continue until it closes the
             // stream.
             requests: requests.chain(stream::pending()).boxed(),
@@ -73,37 +92,71 @@ impl ServerWatchStream {
             }
             tokio::select! {
                 biased;
-                Some(request) = self.requests.next() => self.handle_request(request.map_err(stream_status)?),
+                Ok(()) = self.rights_changes.changed() => self.cancel_denied(),
+                Some(request) = self.requests.next() => self.handle_request(request.map_err(stream_status)?).await?,
                 Some((task, outcome)) = self.tasks.next(), if !self.tasks.is_empty() => {
+                    // The rights may have changed while the events were read.
+                    if self.rights_changes.borrow_and_update().has_changed() {
+                        self.cancel_denied();
+                    }
                     self.handle_outcome(task, outcome)?;
                 }
             }
         }
     }
 
-    fn handle_request(&mut self, request: WatchRequest) {
+    async fn handle_request(&mut self, request: WatchRequest) -> Result<(), Status> {
         match request.request_union {
-            Some(RequestUnion::CreateRequest(request)) => self.create(request),
-            Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id),
+            Some(RequestUnion::CreateRequest(request)) if request.start_revision < 0 => {
+                self.reject("etcdserver: mvcc: required revision has been compacted".to_owned());
+            }
+            Some(RequestUnion::CreateRequest(mut request)) => {
+                // As in etcd, an empty key means the first possible key.
+                if request.key.is_empty() {
+                    request.key = Bytes::from_static(&[0]);
+                }
+                match WatchPermission::request(&self.service, &self.credentials, &request).await {
+                    Ok(permission) => self.create(request, permission),
+                    Err(
+                        error @ (NodeError::Auth(_)
+                        | NodeError::Storage(Error::NotApplied(Reason::TooManyRequests))),
+                    ) => self.reject(cancel_reason(error)),
+                    // This member can't tell, so the client should ask another one.
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id, String::new()),
             Some(RequestUnion::ProgressRequest(_)) => self.request_progress(),
             None => {}
         }
+        Ok(())
     }
 
-    fn create(&mut self, request: WatchCreateRequest) {
+    /// Responds to a request for a watch that is not created.
+    fn reject(&mut self, cancel_reason: String) {
+        self.responses.push_back(WatchResponse {
+            header: Some(self.service.node.header()),
+            watch_id: NO_WATCH,
+            created: true,
+            canceled: true,
+            cancel_reason,
+            ..WatchResponse::default()
+        });
+    }
+
+    /// Ends the watches whose users may no longer read their keys.
+    fn cancel_denied(&mut self) {
+        let denial = |(id, watch): (&i64, &OpenWatch)| Some((*id, watch.permission.check(0).err()?));
+        let denied: Vec<_> = self.watches.iter().filter_map(denial).collect();
+        for (id, error) in denied {
+            self.cancel(id, cancel_reason(error));
+        }
+    }
+
+    fn create(&mut self, request: WatchCreateRequest, permission: WatchPermission) {
         let id = match self.choose_id(&request) {
             Ok(id) => id,
-            Err(reason) => {
-                self.responses.push_back(WatchResponse {
-                    header: Some(self.service.node.header()),
-                    watch_id: NO_WATCH,
-                    created: true,
-                    canceled: true,
-                    cancel_reason: reason.to_owned(),
-                    ..WatchResponse::default()
-                });
-                return;
-            }
+            Err(reason) => return self.reject(reason.to_owned()),
         };
 
         let options = watch_options(&request);
@@ -120,8 +173,14 @@ impl ServerWatchStream {
             ..WatchResponse::default()
         });
 
+        if let Err(NodeError::Storage(Error::Compacted { revision })) =
+            permission.check(request.start_revision)
+        {
+            return self.cancel_compacted(id, revision.get());
+        }
+
         let cancel = CancellationToken::new();
-        self.watches.insert(id, OpenWatch { cancel: cancel.clone(), sent: watcher.sent() });
+        self.watches.insert(id, OpenWatch { cancel: cancel.clone(), sent: watcher.sent(), permission });
         let interval = self.service.options.progress_interval;
         let notify = request.progress_notify.then(|| ProgressNotify::every(interval));
         let task = WatchTask { id, watcher, fragment: request.fragment, notify, cancel };
@@ -132,10 +191,6 @@ impl ServerWatchStream {
 
     /// Returns the ID of a new watch.
     fn choose_id(&mut self, request: &WatchCreateRequest) -> Result<i64, &'static str> {
-        if request.start_revision < 0 {
-            return Err("etcdserver: mvcc: required revision has been compacted");
-        }
-
         let end = request.range_end.as_ref();
         if !end.is_empty() && end != [0] && end <= request.key.as_ref() {
             return Err("mvcc: watcher range is empty");
@@ -160,13 +215,14 @@ impl ServerWatchStream {
         Ok(self.next_id - 1)
     }
 
-    fn cancel(&mut self, id: i64) {
+    fn cancel(&mut self, id: i64, cancel_reason: String) {
         let Some(watch) = self.watches.remove(&id) else { return };
         watch.cancel.cancel();
         self.responses.push_back(WatchResponse {
             header: Some(self.service.node.header()),
             watch_id: id,
             canceled: true,
+            cancel_reason,
             ..WatchResponse::default()
         });
         self.respond_to_progress_request();
@@ -254,6 +310,34 @@ impl ServerWatchStream {
     }
 }
 
+impl WatchPermission {
+    async fn request(
+        service: &Service,
+        credentials: &Credentials,
+        request: &WatchCreateRequest,
+    ) -> Result<WatchPermission, NodeError> {
+        let WatchCreateRequest { key, range_end, .. } = request;
+        let client = service.identify(credentials, Needs::Permissions).await?;
+        client.authorize(|state, user| state.check(user, |held| held.may_read(key, range_end))).await?;
+        Ok(WatchPermission {
+            _counted: client.count_watch()?,
+            client,
+            key: key.clone(),
+            range_end: range_end.clone(),
+        })
+    }
+
+    fn check(&self, revision: i64) -> Result<(), NodeError> {
+        self.client.check_read(&self.key, &self.range_end, revision)
+    }
+}
+
+/// The error as Go prints a gRPC status. etcd's client compares this text to decide whether it logs in again.
+fn cancel_reason(error: NodeError) -> String {
+    let status = Status::from(error);
+    format!("rpc error: code = {:?} desc = {}", status.code(), status.message())
+}
+
 /// Status for a member that can't read the history or has stopped. It ends the whole stream, so that clients resume
 /// their watches on another member. If only the watch were cancelled, they would regard that as a normal end.
 fn stream_error(error: &WatchError) -> Status {
@@ -265,12 +349,9 @@ fn stream_error(error: &WatchError) -> Status {
 
 /// Converts the request of a client to watch options.
 fn watch_options(request: &WatchCreateRequest) -> WatchOptions {
-    // As in etcd, an empty key means the first possible key.
-    let first = bytes::Bytes::from_static(&[0]);
-    let key = if request.key.is_empty() { &first } else { &request.key };
     let has_filter = |filter: FilterType| request.filters.contains(&i32::from(filter));
     WatchOptions {
-        span: Span::of(key, &request.range_end),
+        span: Span::of(&request.key, &request.range_end),
         from: u64::try_from(request.start_revision).ok().filter(|from| *from > 0),
         puts: !has_filter(FilterType::Noput),
         deletions: !has_filter(FilterType::Nodelete),

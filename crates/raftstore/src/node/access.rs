@@ -1,0 +1,144 @@
+//! The permissions and limits of clients.
+//!
+//! A [`Node`] acts either for the member itself, which may do everything, or for one user. The gRPC services only have
+//! nodes of the second kind. So a call that forgets to identify its client is anonymous, and gets no key.
+
+use super::propose::AppliedCommand;
+use super::{Node, Result};
+use crate::state_machine::State;
+use crate::state_machine::auth::{self, AuthError, Permissions, Rights};
+use pintle_storage::{Error, Revision};
+use pintle_wire::etcdserverpb::TxnRequest;
+use pintle_wire::pintle::command::AuthChange;
+use pintle_wire::pintle::command::auth_change::Change;
+use pintle_wire::pintle::command::command::Command;
+use pintle_wire::pintle::tenants::Tenant;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
+
+/// Time for which a write keeps its turn after its client has cancelled it.
+const CANCELLED_TURN: Duration = Duration::from_secs(1);
+
+type Verdict = std::result::Result<(), AuthError>;
+
+impl Node {
+    /// Returns a node whose requests have the rights of `user`. The empty name stands for an anonymous client.
+    pub fn for_user(&self, user: Arc<str>) -> Node {
+        let account = self.store().with_state(|state| self.inner.accounts.open(&state.rights, &user));
+        Node { user: Some(user), account, ..self.clone() }
+    }
+
+    /// The users, roles and tenants that this member has applied.
+    pub fn rights(&self) -> Arc<Rights> {
+        self.store().with_state(|state| Arc::clone(&state.rights))
+    }
+
+    /// Checks the client's user against the state that this member has applied.
+    pub(crate) fn check(&self, check: impl FnOnce(&State, &str) -> Verdict) -> Result<()> {
+        let Some(user) = &self.user else { return Ok(()) };
+        Ok(self.store().with_state(|state| check(state, user))?)
+    }
+
+    /// Like [`check`](Self::check), but denies a request only by the current rights. A follower may not have applied
+    /// a permission that the leader has just granted.
+    pub(crate) async fn authorize(&self, check: impl Fn(&State, &str) -> Verdict) -> Result<()> {
+        if self.check(&check).is_ok() {
+            return Ok(());
+        }
+
+        Box::pin(self.linearize()).await?;
+        self.check(&check)
+    }
+
+    /// Checks that the client may read a range at `revision`, which is 0 for the current one. A reader must call this
+    /// after it has read: the member may have applied a revocation and then further writes in the meantime.
+    pub(crate) fn check_read(&self, key: &[u8], range_end: &[u8], revision: i64) -> Result<()> {
+        self.check(|state, user| state.check(user, |held| held.may_read(key, range_end)))?;
+
+        let oldest = self.with_tenant(|tenant| tenant.oldest_revision).unwrap_or_default();
+        if revision > 0 && revision.cast_unsigned() < oldest {
+            return Err(Error::Compacted { revision: Revision::new(oldest.max(self.compacted())) }.into());
+        }
+        Ok(())
+    }
+
+    /// Rejects a transaction that a tenant may not send, whatever its permissions are.
+    pub(super) fn check_cost(&self, txn: &TxnRequest) -> Result<()> {
+        let is_too_expensive = self.with_tenant(|_| auth::is_too_expensive(txn)).unwrap_or(false);
+        if is_too_expensive { Err(Error::TooManyOps.into()) } else { Ok(()) }
+    }
+
+    /// Calls `read` if the client is a tenant.
+    pub(super) fn with_tenant<T>(&self, read: impl FnOnce(&Tenant) -> T) -> Option<T> {
+        self.account.as_ref()?;
+        let user = self.user.as_ref()?;
+        self.store()
+            .with_state(|state| state.rights.restrictions(user).ok()?.and_then(Permissions::tenant).map(read))
+    }
+
+    /// Proposes a command of the client. Its permissions are checked when it is applied. They are also checked here,
+    /// so that a client without any can't fill the log.
+    pub(super) async fn propose(&self, command: Command) -> Result<AppliedCommand> {
+        self.authorize(|state, user| state.check_command(user, &command)).await?;
+
+        let mut turn = WriteTurn { node: self, permit: None };
+        if let Some(account) = &self.account {
+            let bytes = command.encoded_len();
+            let permit = self.take_turn(bytes).await?;
+
+            if let Command::Txn(txn) = &command
+                && self.store().with_state(|state| auth::exceeds_limit(state, txn, &mut 0))
+            {
+                account.rejected_calls.fetch_add(1, Ordering::Relaxed);
+                return Err(Error::NoSpace.into());
+            }
+            account.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+            turn.permit = permit;
+        }
+
+        let applied = self.inner.propose(command, self.user.as_deref()).await;
+        drop(turn.permit.take());
+        applied
+    }
+
+    /// Changes a user, a role or a tenant. The first change raises the cluster version.
+    ///
+    /// # Errors
+    /// [`NodeError`](super::NodeError).
+    pub async fn change_rights(&self, change: Change) -> Result<()> {
+        if self.store().cluster_version() < Rights::CLUSTER_VERSION {
+            self.linearize().await?;
+            self.check(|state, user| state.rights.check_root(user))?;
+
+            // A change that fails or does nothing must not rule out a downgrade.
+            let rights = self.rights();
+            if rights.changed(change.clone())? == *rights {
+                return Ok(());
+            }
+            self.inner.raise_version_for_rights().await?;
+        }
+
+        let applied = self.propose(Command::AuthChange(AuthChange { change: Some(change) })).await?;
+        self.inner.command_response(applied).map(drop)
+    }
+}
+
+/// The turn of a write. A cancelled write is still replicated, so its turn does not end at once. Otherwise a client
+/// could have any number of writes in the log by cancelling each.
+struct WriteTurn<'a> {
+    node: &'a Node,
+    permit: Option<OwnedSemaphorePermit>,
+}
+
+impl Drop for WriteTurn<'_> {
+    fn drop(&mut self) {
+        if let Some(permit) = self.permit.take() {
+            self.node.run(async move {
+                tokio::time::sleep(CANCELLED_TURN).await;
+                drop(permit);
+            });
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! The share of a member that one user gets. Users with the role `root` have no account, and no limit.
+//!
+//! All writes wait in one queue, so a user with ten thousand calls in it would make everybody wait for them. Here each
+//! user gets only a few places in that queue. Its further calls wait in its own account, where they delay nobody else.
+
+use super::{Node, Result};
+use crate::state_machine::auth::Rights;
+use parking_lot::Mutex;
+use pintle_storage::{Error, Reason};
+use pintle_wire::pintle::tenants::{Tenant, Usage};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Maximum number of small calls of a user that run at once.
+const CALLS_MAX: u32 = 32;
+/// A write counts as one more call for each multiple of this size in bytes.
+const CALL_BYTES: usize = 8 << 10;
+/// Maximum number of watches of a user. kube-apiserver has one for each resource.
+const WATCHES_MAX: usize = 8192;
+/// Time after which a call that waits for its turn fails with `too many requests`.
+const WAIT_MAX: Duration = Duration::from_secs(4);
+
+/// The accounts of all users who have called this member.
+#[derive(Debug, Default)]
+pub(super) struct Accounts(Mutex<HashMap<String, Arc<Account>>>);
+
+/// The running work of one user on this member, and its counters.
+#[derive(Debug)]
+pub(super) struct Account {
+    running_calls: Arc<Semaphore>,
+    /// Has one permit, for a read on a blocking thread.
+    long_reads: Arc<Semaphore>,
+    watches: Arc<Semaphore>,
+    calls: AtomicU64,
+    pub(super) written_bytes: AtomicU64,
+    pub(super) rejected_calls: AtomicU64,
+}
+
+impl Accounts {
+    /// The account of a user. `None` if the user does not exist, or may do everything.
+    pub(super) fn open(&self, rights: &Rights, user: &str) -> Option<Arc<Account>> {
+        rights.restrictions(user).ok()??;
+
+        let mut accounts = self.0.lock();
+        if let Some(account) = accounts.get(user) {
+            return Some(Arc::clone(account));
+        }
+
+        accounts.retain(|name, _| rights.user(name).is_some());
+        let account = Arc::new(Account {
+            running_calls: Arc::new(Semaphore::new(CALLS_MAX as usize)),
+            long_reads: Arc::new(Semaphore::new(1)),
+            watches: Arc::new(Semaphore::new(WATCHES_MAX)),
+            calls: AtomicU64::new(0),
+            written_bytes: AtomicU64::new(0),
+            rejected_calls: AtomicU64::new(0),
+        });
+        accounts.insert(user.to_owned(), Arc::clone(&account));
+        Some(account)
+    }
+}
+
+impl Node {
+    /// Waits until the client may run a call that writes this many bytes. The call must hold the result.
+    pub(super) async fn take_turn(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>> {
+        let Some(account) = &self.account else { return Ok(None) };
+        account.calls.fetch_add(1, Ordering::Relaxed);
+
+        let weight = u32::try_from(1 + bytes / CALL_BYTES).unwrap_or(u32::MAX).min(CALLS_MAX);
+        let turn = acquire(&account.running_calls, weight).await;
+        account.rejected_calls.fetch_add(u64::from(turn.is_err()), Ordering::Relaxed);
+        turn.map(Some)
+    }
+
+    /// Waits until no other read of the client runs on a blocking thread. The read must hold the result.
+    pub(super) async fn take_long_read_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
+        let Some(account) = &self.account else { return Ok(None) };
+        acquire(&account.long_reads, 1).await.map(Some)
+    }
+
+    /// Counts a watch of the client, which must hold the result.
+    pub(crate) fn count_watch(&self) -> Result<Option<OwnedSemaphorePermit>> {
+        let permit = self.account.as_ref().map(|account| Arc::clone(&account.watches).try_acquire_owned());
+        permit.transpose().map_err(|_| Error::NotApplied(Reason::TooManyRequests).into())
+    }
+
+    /// The size of a tenant, and its load on this member.
+    pub fn tenant_usage(&self, tenant: &Tenant) -> Usage {
+        let size = self.store().with_state(|state| state.index.directory_size(tenant.name.as_bytes()));
+        let mut usage =
+            Usage { current_bytes: size.current, history_bytes: size.history, ..Usage::default() };
+
+        if let Some(account) = self.inner.accounts.0.lock().get(&tenant.name) {
+            usage.calls = account.calls.load(Ordering::Relaxed);
+            usage.written_bytes = account.written_bytes.load(Ordering::Relaxed);
+            usage.rejected_calls = account.rejected_calls.load(Ordering::Relaxed);
+            usage.watches = (WATCHES_MAX - account.watches.available_permits()) as u64;
+        }
+        usage
+    }
+}
+
+/// Waits for permits, for at most [`WAIT_MAX`].
+pub(super) async fn acquire(semaphore: &Arc<Semaphore>, permits: u32) -> Result<OwnedSemaphorePermit> {
+    if let Ok(permit) = Arc::clone(semaphore).try_acquire_many_owned(permits) {
+        return Ok(permit);
+    }
+
+    // Boxed, so that the future of a call that does not wait stays small.
+    match Box::pin(tokio::time::timeout(WAIT_MAX, Arc::clone(semaphore).acquire_many_owned(permits))).await {
+        Ok(Ok(permit)) => Ok(permit),
+        Ok(Err(_)) | Err(_) => Err(Error::NotApplied(Reason::TooManyRequests).into()),
+    }
+}
