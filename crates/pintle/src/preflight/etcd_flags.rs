@@ -59,13 +59,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metrics_with_tls_would_stop_the_member() {
+    fn metrics_with_tls_but_no_certificate_would_stop_the_member() {
         let command =
             ContainerCommand::of_command_line(&["--listen-metrics-urls=https://127.0.0.1:2381".to_owned()]);
         let mut report = Report::default();
         check(&command, &mut report);
 
         assert!(report.verdict(true).is_err());
-        assert!(report.findings[0].message.contains("only http:// is served"), "{report:?}");
+        assert!(report.findings[0].message.contains("for a member with --cert-file"), "{report:?}");
     }
 }

@@ -47,7 +47,8 @@ pub(crate) struct StorageArgs {
     /// List of URLs to listen on for peer traffic
     #[arg(long, value_name = "URLS", value_delimiter = ',', default_value = "http://localhost:2380")]
     pub(super) listen_peer_urls: Vec<String>,
-    /// List of additional URLs that serve /metrics, /health, /livez and /readyz, without client certificates
+    /// List of additional URLs that serve /metrics, /health, /livez and /readyz; https:// has the TLS settings of the
+    /// client URLs
     #[arg(long, value_name = "URLS", value_delimiter = ',')]
     pub(super) listen_metrics_urls: Vec<String>,
     /// List of this member's peer URLs to advertise to the rest of the cluster
@@ -98,7 +99,7 @@ pub(crate) struct StorageArgs {
     pub(super) disk_reserve_bytes: u64,
     /// Quota of the data size, in bytes; above it, writes that need space are rejected with a NOSPACE alarm; 0 disables
     /// it
-    #[arg(long, value_name = "BYTES", default_value = "0", value_parser = quota)]
+    #[arg(long, value_name = "BYTES", default_value = "0", value_parser = unsigned)]
     pub(super) quota_backend_bytes: u64,
     /// Size of a segment of the Raft log, which is preallocated, in bytes
     #[arg(long, value_name = "BYTES", default_value_t = ResourceLimits::default().log.segment_bytes,
@@ -122,10 +123,16 @@ pub(crate) struct StorageArgs {
     /// Revocation lists for client certificates (PEM or DER); see `pintle ctl revoke`
     #[arg(long, value_name = "FILE", requires = "cert_file")]
     pub(super) client_crl_file: Option<PathBuf>,
-    /// Enable client certificate authentication
+    /// Enable client certificate authentication; the Common Name of a certificate is then its user
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
     pub(super) client_cert_auth: bool,
+    /// Time after which the unused token of a user with a password expires, in seconds; 0 means the default
+    #[arg(long, value_name = "SECONDS", default_value = "300", value_parser = unsigned)]
+    auth_token_ttl: u64,
+    /// Cost of the bcrypt hashes of new passwords, from 4 to 31; any other number means the default
+    #[arg(long, value_name = "COST", default_value = "10", value_parser = unsigned)]
+    bcrypt_cost: u64,
     /// Allowed TLS hostnames in client certificates
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(super) client_cert_allowed_hostname: Vec<String>,
@@ -174,7 +181,8 @@ pub(crate) struct StorageArgs {
     /// Unit of --auto-compaction-retention: `periodic` for time, `revision` for a number of revisions
     #[arg(long, value_name = "MODE", default_value = "periodic", value_parser = ["periodic", "revision"])]
     pub(super) auto_compaction_mode: String,
-    /// Auto compaction retention: hours, a duration such as 5m, or revisions; 0 disables auto compaction
+    /// Auto compaction retention: hours, a duration such as 5m, or revisions; 0 disables it, but means 5m
+    /// once authentication is enabled and a user lacks the role root
     #[arg(long, value_name = "RETENTION", default_value = "0")]
     pub(super) auto_compaction_retention: String,
     /// List of cipher suites for TLS 1.2, by Go's names; all secure ones if not set
@@ -282,10 +290,15 @@ impl StorageArgs {
     }
 
     pub(super) fn service_options(&self) -> etcd_api::Options {
+        let defaults = etcd_api::Options::default();
+        let token_ttl = Some(Duration::from_secs(self.auth_token_ttl)).filter(|ttl| !ttl.is_zero());
+        let bcrypt_cost = u32::try_from(self.bcrypt_cost).ok().filter(|cost| (4..=31).contains(cost));
         etcd_api::Options {
             progress_interval: self.watch_progress_notify_interval,
             has_certificate_users: self.client_cert_auth,
-            ..Default::default()
+            token_ttl: token_ttl.unwrap_or(defaults.token_ttl),
+            bcrypt_cost: bcrypt_cost.unwrap_or(defaults.bcrypt_cost),
+            ..defaults
         }
     }
 }
@@ -295,8 +308,8 @@ pub(super) fn switch(text: &str) -> Result<bool, &'static str> {
     go_syntax::bool(text).ok_or("expected true or false")
 }
 
-/// Quota in bytes. As in etcd, a negative one disables it.
-fn quota(text: &str) -> Result<u64, &'static str> {
-    let bytes = value::int(text).ok_or("expected a number of bytes")?;
-    Ok(u64::try_from(bytes).unwrap_or(0))
+/// Integer in Go's syntax. A negative one counts as 0: in etcd, that disables the quota.
+fn unsigned(text: &str) -> Result<u64, &'static str> {
+    let number = value::int(text).ok_or("expected a number")?;
+    Ok(u64::try_from(number).unwrap_or(0))
 }

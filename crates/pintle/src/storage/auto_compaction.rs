@@ -15,11 +15,13 @@ const HOUR: Duration = Duration::from_secs(3600);
 const SAMPLES: u32 = 10;
 /// Interval of compactions in mode `revision`.
 const REVISION_INTERVAL: Duration = Duration::from_secs(300);
+/// Retention without the flags, once there are users who may not compact. It is the default of kube-apiserver.
+const PERIOD_WITH_USERS: Duration = Duration::from_secs(300);
 
 /// History that is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Retention {
-    /// All: automatic compaction is disabled.
+    /// All, as long as every client may compact.
     All,
     /// Revisions of this period.
     Period(Duration),
@@ -53,20 +55,8 @@ impl Retention {
 /// Compacts the history of `node` until it is dropped.
 pub(super) async fn run(node: &Node, retention: Retention) {
     match retention {
-        Retention::All => std::future::pending().await,
-        Retention::Period(period) => {
-            let interval = period.min(HOUR) / SAMPLES;
-            let mut history = History::new(period, interval);
-            loop {
-                let due = history.sample(node.revision());
-                if let Some(revision) = due
-                    && compact(node, revision).await
-                {
-                    history.compacted(revision);
-                }
-                tokio::time::sleep(interval).await;
-            }
-        }
+        Retention::All => keep_period(node, PERIOD_WITH_USERS, || node.rights().has_restricted_users()).await,
+        Retention::Period(period) => keep_period(node, period, || true).await,
         Retention::Revisions(count) => loop {
             tokio::time::sleep(REVISION_INTERVAL).await;
             let revision = node.revision().saturating_sub(count);
@@ -74,6 +64,22 @@ pub(super) async fn run(node: &Node, retention: Retention) {
                 compact(node, revision).await;
             }
         },
+    }
+}
+
+/// Compacts the revisions that are older than `period`, whenever `is_enabled` returns true.
+async fn keep_period(node: &Node, period: Duration, is_enabled: impl Fn() -> bool) {
+    let interval = period.min(HOUR) / SAMPLES;
+    let mut history = History::new(period, interval);
+    loop {
+        let due = history.sample(node.revision());
+        if let Some(revision) = due
+            && is_enabled()
+            && compact(node, revision).await
+        {
+            history.compacted(revision);
+        }
+        tokio::time::sleep(interval).await;
     }
 }
 

@@ -17,6 +17,9 @@ use pintle_telemetry::ScrapeHook;
 use tokio::net::TcpListener;
 use tonic::service::Routes;
 
+/// Start of the names of the metrics that describe tenants.
+const TENANT_METRICS: &str = "pintle_storage_tenant_";
+
 /// Exports the metrics of a member, until the result is dropped.
 pub(crate) fn export(node: &Node) -> ScrapeHook {
     let exporter = telemetry::exporter();
@@ -26,7 +29,15 @@ pub(crate) fn export(node: &Node) -> ScrapeHook {
     exporter.before_scrape(move || {
         node.observe();
         forget_removed_members(&node);
+        forget_removed_tenants(&node);
     })
+}
+
+fn forget_removed_tenants(node: &Node) {
+    let rights = node.rights();
+    let is_tenant = |label: &Label| rights.state().tenants.iter().any(|tenant| tenant.name == label.value());
+    telemetry::exporter()
+        .retain(|key| !key.name().starts_with(TENANT_METRICS) || key.labels().any(is_tenant));
 }
 
 /// Alerts count the members by these series, and a corrupt member that was replaced must end its alert.
@@ -59,12 +70,23 @@ pub(super) async fn bind(url: &str) -> Result<TcpListener, Failure> {
 /// If its scheme is not `http`.
 pub(super) fn address(url: &str) -> Result<&str, Failure> {
     let address = url.strip_prefix("http://").map(|address| address.trim_end_matches('/'));
-    address.ok_or_else(|| failed(format!("--listen-metrics-urls: {url}: only http:// is served")))
+    address.ok_or_else(|| {
+        failed(format!(
+            "--listen-metrics-urls: {url}: expected http://, or https:// for a member with --cert-file"
+        ))
+    })
 }
 
-/// Adds /metrics and the health checks to the gRPC services of a client URL.
+/// Adds /metrics and the health checks to the gRPC services of a client URL. Every tenant can read these pages, so
+/// they leave out the metrics of tenants.
 pub(super) fn beside(services: Routes, node: Node) -> Routes {
-    health::add(services, routes(node))
+    let page = get(|| metrics(|name| !name.starts_with(TENANT_METRICS)));
+    health::add(services, health::router(node).route("/metrics", page))
+}
+
+/// The pages of a metrics URL with TLS.
+pub(super) fn secure_pages(node: Node) -> Routes {
+    health::add(Routes::default(), routes(node))
 }
 
 /// Serves metrics and health checks.
@@ -90,16 +112,16 @@ pub(crate) fn start_for_archiver(urls: Vec<String>) -> BoxFuture<'static, Failur
 
 async fn serve_only_metrics(url: String) -> Result<(), Failure> {
     let listener = bind(&url).await?;
-    axum::serve(listener, Router::new().route("/metrics", get(metrics))).await.map_err(failed)
+    axum::serve(listener, Router::new().route("/metrics", get(|| metrics(|_| true)))).await.map_err(failed)
 }
 
 fn routes(node: Node) -> Router {
-    Router::new().route("/metrics", get(metrics)).merge(health::router(node))
+    Router::new().route("/metrics", get(|| metrics(|_| true))).merge(health::router(node))
 }
 
-async fn metrics() -> Response {
+async fn metrics(is_selected: fn(&str) -> bool) -> Response {
     // Some gauges are measured on the disk.
-    let rendering = tokio::task::spawn_blocking(|| telemetry::exporter().render(|_| true));
+    let rendering = tokio::task::spawn_blocking(move || telemetry::exporter().render(is_selected));
     let text = match rendering.await {
         Ok(text) => text,
         Err(error) => return (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),

@@ -89,7 +89,7 @@ pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
     args.options()?;
     args.retention()?;
     args.peers(None)?;
-    for url in &args.listen_metrics_urls {
+    for url in args.listen_metrics_urls.iter().filter(|url| !args.is_secure_metrics_url(url)) {
         metrics::address(url)?;
     }
 
@@ -143,8 +143,13 @@ impl Member {
         // Before the member, so that its handles of metrics record.
         telemetry::exporter();
         let mut metrics_listeners = Vec::new();
+        let mut secure_metrics_listeners = Vec::new();
         for url in &args.listen_metrics_urls {
-            metrics_listeners.push(metrics::bind(url).await?);
+            if args.is_secure_metrics_url(url) {
+                secure_metrics_listeners.push(Listener::bind(url).await.map_err(failed)?);
+            } else {
+                metrics_listeners.push(metrics::bind(url).await?);
+            }
         }
 
         let Some(node) = start_node(&options, &peer_transport, stop).await? else { return Ok(None) };
@@ -159,7 +164,15 @@ impl Member {
             serving: JoinSet::new(),
         };
 
-        let api = member.with_pages(etcd_api::routes(member.node.clone(), args.service_options()), args);
+        let open_peer_urls = args.open_peer_urls(client_tls.as_ref(), peer_tls.as_ref());
+        if let Some(reason) = open_peer_urls
+            && member.node.rights().is_enabled()
+        {
+            tracing::warn!(reason, "a user can get around its permissions by acting as a member");
+        }
+
+        let service_options = etcd_api::Options { open_peer_urls, ..args.service_options() };
+        let api = member.with_pages(etcd_api::routes(member.node.clone(), service_options), args);
         let pages = member.with_pages(Routes::default(), args);
 
         let budget = Arc::<MemoryBudget>::default();
@@ -183,6 +196,10 @@ impl Member {
             tracing::info!(url = listener.url, "serving members");
             let stop = member.stopped.clone();
             member.peers.spawn(serve_url(listener, peer_tls.clone(), routes.clone(), stop));
+        }
+        for listener in secure_metrics_listeners {
+            let pages = metrics::secure_pages(member.node.clone());
+            member.serving.spawn(serve_url(listener, client_tls.clone(), pages, member.stopped.clone()));
         }
         for listener in metrics_listeners {
             member.serving.spawn(metrics::serve(listener, member.node.clone()));

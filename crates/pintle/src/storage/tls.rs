@@ -36,6 +36,31 @@ impl StorageArgs {
         )
     }
 
+    /// Whether a URL of `--listen-metrics-urls` is served with the TLS settings of the client URLs.
+    pub(super) fn is_secure_metrics_url(&self, url: &str) -> bool {
+        url.starts_with("https://") && self.cert_file.is_some()
+    }
+
+    /// Why the holder of a client certificate could connect to a peer URL, where nobody's permissions are checked.
+    pub(super) fn open_peer_urls(
+        &self,
+        clients: Option<&ServerTls>,
+        peers: Option<&ServerTls>,
+    ) -> Option<&'static str> {
+        if self.listen_peer_urls.iter().any(|url| url.starts_with("http://")) {
+            return Some("--listen-peer-urls has an http:// URL");
+        }
+        let Some(peer_cas) = peers.and_then(ServerTls::authorities) else {
+            return Some("--peer-trusted-ca-file is not set");
+        };
+
+        let shares_ca = clients.and_then(ServerTls::authorities).is_some_and(|cas| cas.overlaps(&peer_cas));
+        let checks_names =
+            !self.peer_cert_allowed_cn.is_empty() || !self.peer_cert_allowed_hostname.is_empty();
+        (shares_ca && !checks_names)
+            .then_some("clients and peers have the same CA, and --peer-cert-allowed-cn is not set")
+    }
+
     /// Logs a warning for each `http://` URL, for which TLS flags are ignored.
     ///
     /// Upstream: embed.configureClientListeners, embed.configurePeerListeners

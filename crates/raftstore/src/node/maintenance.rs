@@ -267,7 +267,7 @@ impl Node {
 impl Inner {
     /// Proposes an entry that changes nothing, and waits until this member has applied it.
     pub(super) async fn apply_new_entry(&self) -> Result<()> {
-        self.propose(Command::Txn(TxnRequest::default())).await.map(drop)
+        self.propose(Command::Txn(TxnRequest::default()), None).await.map(drop)
     }
 }
 

@@ -25,6 +25,13 @@ pub const METRIC_LABELS: &[(&str, &[&str])] = &[
     (GRPC_CALL, &["grpc_method", "grpc_service", "grpc_type"]),
     ("pintle_storage_corrupt", &["member"]),
     ("pintle_storage_repairs_total", &["part"]),
+    ("pintle_storage_tenant_size_bytes", &["tenant"]),
+    ("pintle_storage_tenant_history_bytes", &["tenant"]),
+    ("pintle_storage_tenant_limit_bytes", &["tenant"]),
+    ("pintle_storage_tenant_watches", &["tenant"]),
+    ("pintle_storage_tenant_calls_total", &["tenant"]),
+    ("pintle_storage_tenant_written_bytes_total", &["tenant"]),
+    ("pintle_storage_tenant_rejected_calls_total", &["tenant"]),
 ];
 
 /// Describes all metrics. Call it once per process.
@@ -129,6 +136,29 @@ pub fn describe() {
         "Whether this member may have lost log entries, and has not got them back yet."
     );
     describe_counter!("pintle_storage_scrubs_total", "Completed verifications of all files of this member.");
+
+    describe_gauge!(
+        "pintle_storage_tenant_size_bytes",
+        "Size of a tenant's current keys and values in bytes."
+    );
+    describe_gauge!(
+        "pintle_storage_tenant_history_bytes",
+        "Size of a tenant's replaced and deleted values in bytes."
+    );
+    describe_gauge!(
+        "pintle_storage_tenant_limit_bytes",
+        "Limit of a tenant's size in bytes. 0 if it has none."
+    );
+    describe_gauge!("pintle_storage_tenant_watches", "Watches of a tenant on this member.");
+    describe_counter!("pintle_storage_tenant_calls_total", "Reads and writes of a tenant on this member.");
+    describe_counter!(
+        "pintle_storage_tenant_written_bytes_total",
+        "Bytes that a tenant has written through this member."
+    );
+    describe_counter!(
+        "pintle_storage_tenant_rejected_calls_total",
+        "Calls that were rejected at a tenant's limits."
+    );
 }
 
 /// Counted events of a member.
@@ -213,6 +243,18 @@ impl Node {
         gauge!("pintle_storage_last_repair_timestamp_seconds").set(repaired_at as f64);
         gauge!("pintle_storage_in_doubt").set(flag(self.inner.consensus.doubt().is_some()));
         counter!("pintle_storage_scrubs_total").absolute(load(&counters.scrubs));
+
+        for tenant in &self.rights().state().tenants {
+            let usage = self.tenant_usage(tenant);
+            let labels = [("tenant", tenant.name.clone())];
+            gauge!("pintle_storage_tenant_size_bytes", &labels).set(usage.current_bytes as f64);
+            gauge!("pintle_storage_tenant_history_bytes", &labels).set(usage.history_bytes as f64);
+            gauge!("pintle_storage_tenant_limit_bytes", &labels).set(tenant.limit_bytes as f64);
+            gauge!("pintle_storage_tenant_watches", &labels).set(usage.watches as f64);
+            counter!("pintle_storage_tenant_calls_total", &labels).absolute(usage.calls);
+            counter!("pintle_storage_tenant_written_bytes_total", &labels).absolute(usage.written_bytes);
+            counter!("pintle_storage_tenant_rejected_calls_total", &labels).absolute(usage.rejected_calls);
+        }
     }
 }
 

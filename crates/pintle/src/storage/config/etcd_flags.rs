@@ -107,8 +107,7 @@ const NO_EFFECT: &[(&str, FlagType, &[&str])] = &[
         &["next-cluster-version-compatible"],
     ),
     ("a cluster has at most one learner", FlagType::Int, &["max-learners"]),
-    ("authentication of users is not supported", FlagType::Text, &["auth-token"]),
-    ("authentication of users is not supported", FlagType::Int, &["auth-token-ttl", "bcrypt-cost"]),
+    ("tokens are always of the type simple", FlagType::Text, &["auth-token"]),
     (
         "the metrics contain request latencies",
         FlagType::Duration,
