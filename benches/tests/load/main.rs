@@ -89,7 +89,9 @@ async fn all_types_of_load_count_their_requests() {
     server.stop().await;
 }
 
-/// A server that ran these requests on its workers would respond to at most about one probe for each of them.
+/// On a server that runs these requests on its workers, a probe waits for a request of every client. So there is about one
+/// probe for 16 requests. Otherwise there are three or more probes for each request, even on a busy machine. The test
+/// asks for one probe for two requests, which is far from both.
 #[tokio::test]
 async fn expensive_requests_stop_neither_probes_nor_small_writes() {
     let server = Server::start();
@@ -107,7 +109,7 @@ async fn expensive_requests_stop_neither_probes_nor_small_writes() {
             };
 
             // There are at most 100 probes a second, however many requests a fast machine completes.
-            let least = (3 * (1 + requests(expense))).min(40 * seconds);
+            let least = (20 + requests(expense) / 2).min(20 * seconds);
             if count(&results) > least && requests("small writes") > least {
                 break;
             }
