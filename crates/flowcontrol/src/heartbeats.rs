@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Time from the first heartbeat of a round until all of them go on.
-const ROUND: Duration = Duration::from_millis(100);
+const ROUND: Duration = Duration::from_millis(200);
 /// Most heartbeats of a round. More would gain little, and would queue for seats when they go on together.
 const ROUND_SIZE_MAX: usize = 32;
 /// Heartbeats are held only if this many have arrived in the last [`RATE_WINDOW`]. At a lower rate, most rounds would
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn heartbeats_of_a_large_cluster_share_rounds() {
-        assert_eq!(round_sizes(1000, 1000, INTERVAL), [10; 99]);
+        assert_eq!(round_sizes(1000, 1000, INTERVAL), [&[20; 49][..], &[10]].concat());
     }
 
     #[test]

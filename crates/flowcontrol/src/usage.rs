@@ -21,6 +21,8 @@ pub struct RequestUsage {
     pub flow: OnceLock<Arc<Flow>>,
     /// Set if flow control rejects the request.
     pub rejection: OnceLock<Rejection>,
+    /// Set if the request is a heartbeat that has waited for the end of its round.
+    pub held: OnceLock<()>,
     /// Set if the request needs a seat.
     pub(crate) ticket: OnceLock<Arc<Ticket>>,
     pub(crate) webhook_calls: Mutex<Option<WebhookCalls>>,

@@ -4,6 +4,9 @@
 //! A batch is due when most of the writers that were active during the previous one are back, and at the latest
 //! one interval after that batch. So a lone writer never waits, nor does the first write after a pause, and a
 //! fixed set of writers waits only for each other. An [urgent](with_urgency) write makes its batch due at once.
+//!
+//! The writes of a round of node heartbeats come after a pause, but within a millisecond of each other. They are
+//! [patient](Urgency::Patient), so that the first one does not go alone.
 
 use std::time::Duration;
 
@@ -18,18 +21,29 @@ const WRITERS_MIN: usize = 4;
 /// Size at which a batch is always due. A larger one would save no more, and leave the processors idle.
 const FULL: usize = 32;
 
+/// How long a write may wait for others. It is a hint, which other storage than ours ignores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// Other writes follow at once, so it waits for a whole interval, or until a write comes that is not patient.
+    Patient,
+    /// It waits only under load.
+    Normal,
+    /// It waits for no others.
+    Urgent,
+}
+
 tokio::task_local! {
-    static IS_URGENT: bool;
+    static URGENCY: Urgency;
 }
 
-/// Runs `work`, whose writes wait for no others if it `is_urgent`. It is a hint, which other storage than ours ignores.
-pub fn with_urgency<F: Future>(is_urgent: bool, work: F) -> impl Future<Output = F::Output> {
-    IS_URGENT.scope(is_urgent, work)
+/// Runs `work`, whose writes have this urgency.
+pub fn with_urgency<F: Future>(urgency: Urgency, work: F) -> impl Future<Output = F::Output> {
+    URGENCY.scope(urgency, work)
 }
 
-/// Whether the current work is urgent.
-pub(crate) fn is_urgent() -> bool {
-    IS_URGENT.try_get().unwrap_or(false)
+/// The urgency of the current work.
+pub(crate) fn urgency() -> Urgency {
+    URGENCY.try_get().unwrap_or(Urgency::Normal)
 }
 
 /// Queue from many writers to one consumer. It has no limit, so each user must limit its own items.
@@ -51,12 +65,18 @@ struct State<T> {
     deadline: Instant,
     /// When an urgent write may end a wait again.
     next_urgent: Instant,
+    /// When the batch is due, as long as all of its writes are patient.
+    patient_until: Option<Instant>,
     is_closed: bool,
 }
 
 /// Counts a writer until it is dropped, which is when it has its outcome.
 #[derive(Debug)]
-pub struct ActiveWriter<'a, T>(&'a Batcher<T>);
+pub struct ActiveWriter<'a, T> {
+    batcher: &'a Batcher<T>,
+    /// 0 for a patient writer. It won't be back soon, so others must not wait for it.
+    count: usize,
+}
 
 impl<T> Batcher<T> {
     /// Creates a batcher whose items wait for each other under load.
@@ -77,6 +97,7 @@ impl<T> Batcher<T> {
             peak: 0,
             deadline: now,
             next_urgent: now,
+            patient_until: None,
             is_closed: false,
         };
         Batcher { interval, state: Mutex::new(state), changed: Notify::new() }
@@ -89,10 +110,19 @@ impl<T> Batcher<T> {
             return None;
         }
 
+        let urgency = urgency();
+        let is_patient = urgency == Urgency::Patient;
+        if is_patient && state.items.is_empty() {
+            state.patient_until = Some(Instant::now() + self.interval);
+        }
+
+        let count = usize::from(!is_patient);
         state.items.push(item);
-        state.writers += 1;
+        state.writers += count;
         state.peak = state.peak.max(state.writers);
-        let has_ended_wait = is_urgent() && state.end_wait(self.interval);
+
+        let mut has_ended_wait = state.patient_until.take_if(|_| !is_patient).is_some();
+        has_ended_wait |= urgency == Urgency::Urgent && state.end_wait(self.interval);
 
         // The first item makes the consumer wait for the deadline. Later ones only wake it if the batch is due.
         let wakes_consumer = state.items.len() == 1 || has_ended_wait || state.has_enough();
@@ -101,7 +131,7 @@ impl<T> Batcher<T> {
         if wakes_consumer {
             self.changed.notify_one();
         }
-        Some(ActiveWriter(self))
+        Some(ActiveWriter { batcher: self, count })
     }
 
     /// Waits for the next batch, which is never empty. Returns `None` after [`close`](Self::close). Cancel-safe.
@@ -117,10 +147,11 @@ impl<T> Batcher<T> {
                     None
                 } else {
                     let now = Instant::now();
-                    if state.has_enough() || now >= state.deadline {
+                    let deadline = state.patient_until.unwrap_or(state.deadline);
+                    if state.has_enough() || now >= deadline {
                         return Some(state.take(now + self.interval));
                     }
-                    Some(state.deadline)
+                    Some(deadline)
                 }
             };
 
@@ -147,6 +178,10 @@ impl<T> Batcher<T> {
 
 impl<T> State<T> {
     fn has_enough(&self) -> bool {
+        if self.patient_until.is_some() {
+            return self.items.len() >= FULL;
+        }
+
         // Some writers do not come back.
         let expected = self.peak - self.peak / 8;
         self.peak < WRITERS_MIN || self.items.len() >= expected.min(FULL)
@@ -168,6 +203,7 @@ impl<T> State<T> {
     fn take(&mut self, next_deadline: Instant) -> Vec<T> {
         self.peak = self.writers;
         self.deadline = next_deadline;
+        self.patient_until = None;
 
         let next = Vec::with_capacity(self.items.len().min(FULL));
         std::mem::replace(&mut self.items, next)
@@ -176,7 +212,7 @@ impl<T> State<T> {
 
 impl<T> Drop for ActiveWriter<'_, T> {
     fn drop(&mut self) {
-        self.0.state.lock().writers -= 1;
+        self.batcher.state.lock().writers -= self.count;
     }
 }
 
@@ -202,6 +238,22 @@ mod tests {
         assert_eq!(due(&batcher), Some(count));
         drop(writers);
         batcher
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patient_writes_go_together_and_delay_no_other_write() {
+        let batcher = Batcher::lingering();
+        let push_patient = |count| URGENCY.sync_scope(Urgency::Patient, || push(&batcher, count));
+
+        let _first = push_patient(1);
+        assert_eq!(due(&batcher), None);
+        let _others = push_patient(9);
+        tokio::time::advance(INTERVAL).await;
+        assert_eq!(due(&batcher), Some(10));
+
+        let _next_round = push_patient(2);
+        let _normal = push(&batcher, 1);
+        assert_eq!(due(&batcher), Some(3));
     }
 
     #[tokio::test(start_paused = true)]
@@ -249,7 +301,7 @@ mod tests {
             let mut next = std::pin::pin!(batcher.next());
             assert_eq!((&mut next).now_or_never(), None);
 
-            let _urgent = with_urgency(true, async { batcher.push(0) }).await;
+            let _urgent = with_urgency(Urgency::Urgent, async { batcher.push(0) }).await;
             assert_eq!(next.now_or_never().flatten().map(|batch| batch.len()), batch);
         }
     }

@@ -25,7 +25,7 @@ mod txn;
 mod value;
 mod watch;
 
-pub use batcher::{ActiveWriter, Batcher, with_urgency};
+pub use batcher::{ActiveWriter, Batcher, Urgency, with_urgency};
 pub use clusters::{
     ClusterIndex, ClusterRevision, StorageClusters, Switchable, is_custom_prefix, override_covers,
 };

@@ -50,6 +50,7 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
 
     if let Some(end) = join_heartbeat_round(server, received) {
         metrics::counter!("pintle_held_node_heartbeats_total").increment(1);
+        received.usage.held.get_or_init(|| ());
         // Boxed, because this future is a part of every request.
         Box::pin(sleep_until(end)).await;
     }

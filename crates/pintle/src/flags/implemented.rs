@@ -119,7 +119,7 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     (
         "batch-node-heartbeats",
-        "In a large cluster, hold the Lease renewals of kubelets for up to 100 ms, so that storage writes them together",
+        "In a large cluster, hold the Lease renewals of kubelets for up to 200 ms, so that storage writes them together",
     ),
     (
         "connection-max-age",

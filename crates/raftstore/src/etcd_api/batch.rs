@@ -12,7 +12,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
 use http::HeaderMap;
 use pintle_flowcontrol::memory::Part;
-use pintle_storage::with_urgency;
+use pintle_storage::{Urgency, with_urgency};
 use pintle_wire::GrpcMethod;
 use pintle_wire::pintle::batch::batch_server::Batch;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse, Failure, Marker, call_request, call_response};
@@ -128,7 +128,8 @@ impl CallStream {
     async fn call(&self, request: CallRequest) -> Reply {
         let id = request.id;
         let mut memory = None;
-        let outcome = with_urgency(request.is_urgent, self.observed(request, &mut memory)).await;
+        let urgency = if request.is_urgent { Urgency::Urgent } else { Urgency::Normal };
+        let outcome = with_urgency(urgency, self.observed(request, &mut memory)).await;
         let response = outcome.unwrap_or_else(|status| {
             let failure = Failure { code: status.code().into(), message: status.message().to_owned() };
             call_response::Response::Failure(failure)

@@ -4,7 +4,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pintle_storage::etcd::Etcd;
-use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, with_urgency};
+use pintle_storage::{
+    Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, Urgency, with_urgency,
+};
 use pintle_wire::etcdserverpb as wire;
 use pintle_wire::pintle::batch::call_response::Response;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse, Failure, Marker};
@@ -90,16 +92,16 @@ async fn responses_reach_their_callers_in_any_order() {
 async fn the_member_learns_which_writes_are_urgent() {
     let (_fake, client, mut stream) = opened().await;
 
-    for (is_urgent, revision) in [(true, 100), (false, 101)] {
+    for (urgency, revision) in [(Urgency::Urgent, 100), (Urgency::Normal, 101)] {
         let responding = async {
             let request = stream.request().await;
             respond(&stream, request.id, written(revision)).await;
             request.is_urgent
         };
 
-        let (response, received) = tokio::join!(with_urgency(is_urgent, client.txn(write())), responding);
+        let (response, received) = tokio::join!(with_urgency(urgency, client.txn(write())), responding);
         response.expect("the member responds");
-        assert_eq!(received, is_urgent);
+        assert_eq!(received, urgency == Urgency::Urgent);
     }
 }
 

@@ -22,7 +22,7 @@ use pintle_wire::pintle::batch::{CallRequest, CallResponse};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tonic::{Code, Status, Streaming};
 
-use crate::batcher::{Batcher, is_urgent};
+use crate::batcher::{Batcher, Urgency, urgency};
 use crate::dial::{Transport, TransportError};
 use crate::etcd::call::stream_request;
 use crate::trace;
@@ -170,7 +170,11 @@ impl CallSlot {
         };
 
         let (reply, response) = oneshot::channel();
-        let call = QueuedCall { request, is_urgent: is_urgent(), caller: Caller { reply, _slot: self.slot } };
+        let call = QueuedCall {
+            request,
+            is_urgent: urgency() == Urgency::Urgent,
+            caller: Caller { reply, _slot: self.slot },
+        };
         let _writer = batcher.push(call).ok_or_else(|| local_status(TransportError::NotStarted))?;
 
         let outcome = response.await.unwrap_or(Err(TransportError::StreamEnded));

@@ -341,7 +341,7 @@ async fn run(
 
     // It stays unknown if the request is cancelled while it waits for storage.
     allocation.record(Outcome::Unknown);
-    let result = ctx.stages.run_in("storage", span, with_urgency(ctx.is_urgent, request)).await;
+    let result = ctx.stages.run_in("storage", span, with_urgency(ctx.urgency, request)).await;
     allocation.record(match &result {
         Ok(response) if response.succeeded => Outcome::Stored,
         Err(error) if error.may_have_applied() => Outcome::Unknown,
