@@ -46,16 +46,17 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     assert!(!log.contains("hidden"), "{log}");
 }
 
-/// Flags of the manifest that kubeadm writes, with its certificates.
+/// Flags of the manifest that kubeadm writes, with its certificates. HyperShift also serves metrics over TLS.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_starts_with_the_flags_of_kubeadm() {
     let directory = Directory::new();
     issue(directory.path(), &["server", "client"]);
     let file = |name: &str| directory.path().join(name).display().to_string();
-    let plan = Plan::new(1, "etcd-cluster");
+    let plan = Plan::new(2, "etcd-cluster");
     let secure = |url: &str| url.replace("http://", "https://");
     let client = secure(&plan.clients[0]);
     let peer = secure(&plan.peers[0]);
+    let metrics = secure(&plan.clients[1]);
 
     let mut command = Command::new(pintle());
     command.arg("storage").args([
@@ -70,7 +71,7 @@ async fn member_starts_with_the_flags_of_kubeadm() {
         format!("--initial-cluster=node={peer}"),
         format!("--key-file={}", file("server.key")),
         format!("--listen-client-urls={client}"),
-        "--listen-metrics-urls=http://127.0.0.1:0".to_owned(),
+        format!("--listen-metrics-urls=http://127.0.0.1:0,{metrics}"),
         format!("--listen-peer-urls={peer}"),
         "--name=node".to_owned(),
         format!("--peer-cert-file={}", file("server.crt")),
@@ -92,6 +93,11 @@ async fn member_starts_with_the_flags_of_kubeadm() {
     let health = ["ctl", "--endpoints", &client, "--cacert", &ca, "--cert", &certificate, "--key", &key];
     eventually!(run(pintle(), &[&health[..], &["endpoint", "health"]].concat()).await.code == Some(0)).await;
     assert!(member.log().contains("--snapshot-count is accepted but has no effect"), "{}", member.log());
+
+    let curl =
+        ["--silent", "--cacert", &ca, &format!("{metrics}/metrics"), "--cert", &certificate, "--key", &key];
+    assert!(run("curl", &curl).await.assert_success().contains("etcd_server_has_leader"));
+    assert_ne!(run("curl", &curl[..4]).await.code, Some(0), "a client certificate is required");
 }
 
 #[tokio::test]
