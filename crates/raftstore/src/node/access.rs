@@ -9,6 +9,7 @@ use crate::state_machine::State;
 use crate::state_machine::auth::{self, AuthError, Permissions, Rights};
 use pintle_storage::{Error, Revision};
 use pintle_wire::etcdserverpb::TxnRequest;
+use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::pintle::command::AuthChange;
 use pintle_wire::pintle::command::auth_change::Change;
 use pintle_wire::pintle::command::command::Command;
@@ -56,7 +57,19 @@ impl Node {
     /// after it has read: the member may have applied a revocation and then further writes in the meantime.
     pub(crate) fn check_read(&self, key: &[u8], range_end: &[u8], revision: i64) -> Result<()> {
         self.check(|state, user| state.check(user, |held| held.may_read(key, range_end)))?;
+        self.check_revision(revision)
+    }
 
+    /// Rejects a transaction that reads below the oldest revision of a tenant, in any branch.
+    pub(super) fn check_revisions(&self, txn: &TxnRequest) -> Result<()> {
+        txn.success.iter().chain(&txn.failure).try_for_each(|operation| match &operation.request {
+            Some(Request::RequestRange(range)) if range.revision > 0 => self.check_revision(range.revision),
+            Some(Request::RequestTxn(nested)) => self.check_revisions(nested),
+            _ => Ok(()),
+        })
+    }
+
+    fn check_revision(&self, revision: i64) -> Result<()> {
         let oldest = self.with_tenant(|tenant| tenant.oldest_revision).unwrap_or_default();
         if revision > 0 && revision.cast_unsigned() < oldest {
             return Err(Error::Compacted { revision: Revision::new(oldest.max(self.compacted())) }.into());

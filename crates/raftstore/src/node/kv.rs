@@ -104,6 +104,7 @@ impl Node {
     async fn run_txn(&self, request: TxnRequest) -> Result<TxnResponse> {
         self.check_cost(&request)?;
         let request = checked_txn(request, self.inner.limits.txn_ops).await?;
+        self.check_revisions(&request)?;
         if is_txn_readonly(&request) {
             // Boxed, so that the future of a write stays small.
             return Box::pin(self.read_txn(&request)).await;
@@ -143,6 +144,7 @@ impl Node {
         };
         // The member may have applied a revocation and further writes in the meantime.
         check()?;
+        self.check_revisions(request)?;
 
         let mut response = read.map_err(|error| NodeError::from_store_read(error, store.compacted()))?;
         response.header = Some(self.header_at(header_revision(response.header.as_ref())));
