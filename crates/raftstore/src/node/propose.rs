@@ -40,9 +40,24 @@ impl Inner {
     /// Proposes a command and waits until it is applied on this member. It runs with the rights of `user`, or without
     /// a check for `None`.
     pub(super) async fn propose(&self, body: command::Command, user: Option<&str>) -> Result<AppliedCommand> {
-        let command = self.command(body, user)?;
-        let proposed = self.propose_until(command, Instant::now() + WRITE_TIMEOUT);
-        self.propose_counted(proposed).instrument(spans::raft_request()).await
+        let deadline = Instant::now() + WRITE_TIMEOUT;
+        let mut may_lack_user = self.store.cluster_version() < Rights::CLUSTER_VERSION;
+        let mut command = self.command(body, user)?;
+        loop {
+            let proposed = self.propose_until(command.clone(), deadline);
+            let applied = self.propose_counted(proposed).instrument(spans::raft_request()).await?;
+
+            // A member that was still catching up did not know of users, and named none. The command had no effect.
+            if may_lack_user
+                && matches!(applied.result, Err(CommandError::Auth(AuthError::UserEmpty)))
+                && let Ok(Command { command: Some(body), .. }) = Command::decode(command)
+            {
+                command = self.command(body, user)?;
+                may_lack_user = false;
+            } else {
+                return Ok(applied);
+            }
+        }
     }
 
     /// Proposes a command that only the leader may decide on, like the revocation of an expired lease. It is never
