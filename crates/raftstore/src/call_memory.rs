@@ -1,10 +1,12 @@
-//! Memory of a client's call. Each connection has two flows, for small and for large calls: an API server sends
+//! Memory of a client's call. Each client has two flows, for small and for large calls: an API server sends
 //! the Leases and health checks of all its users on the connection that also carries a flood of large writes.
 
+use parking_lot::Mutex;
 use pintle_flowcontrol::Flow;
 use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory, Part, RequestMemory};
+use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// Reservation up to which a call is small, in bytes.
 const SMALL_MAX: usize = 64 * 1024;
@@ -38,7 +40,7 @@ impl Client {
     }
 }
 
-/// Flows of one connection.
+/// Flows of one client.
 #[derive(Debug)]
 pub(crate) struct ClientFlows {
     pub(crate) small: Arc<Flow>,
@@ -46,9 +48,31 @@ pub(crate) struct ClientFlows {
 }
 
 impl ClientFlows {
-    pub(crate) fn new(address: IpAddr) -> ClientFlows {
+    fn new(address: IpAddr) -> ClientFlows {
         let flow = |name| Arc::new(Flow::new(name, "", &address.to_string(), false, 0));
         ClientFlows { small: flow("small calls"), large: flow("large calls") }
+    }
+}
+
+/// The flows of a listener's clients, by the names of their certificates. Otherwise a tenant with a thousand connections
+/// would count as a thousand modest clients.
+#[derive(Debug, Default)]
+pub(crate) struct FlowsByName(Mutex<HashMap<String, Weak<ClientFlows>>>);
+
+impl FlowsByName {
+    /// The flows for a new connection. One without a certificate has its own.
+    pub(crate) fn join(&self, certificate_name: &str, address: IpAddr) -> Arc<ClientFlows> {
+        let mut by_name = self.0.lock();
+        if let Some(flows) = by_name.get(certificate_name).and_then(Weak::upgrade) {
+            return flows;
+        }
+
+        let flows = Arc::new(ClientFlows::new(address));
+        if !certificate_name.is_empty() {
+            by_name.retain(|_, flows| flows.strong_count() > 0);
+            by_name.insert(certificate_name.to_owned(), Arc::downgrade(&flows));
+        }
+        flows
     }
 }
 

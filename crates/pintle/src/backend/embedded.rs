@@ -155,7 +155,8 @@ impl EmbeddedNode {
         let url = listener.url.clone();
         tracing::debug!(%url, "serving the etcd API of the embedded storage");
 
-        let services = routes(self.node.clone(), etcd_api::Options::default());
+        let options = etcd_api::Options { has_certificate_users: true, ..etcd_api::Options::default() };
+        let services = routes(self.node.clone(), options);
         let services = crate::storage::health::beside(services, self.node.clone());
         let serving = serve(listener, tls, services, self.stop.clone());
         let served_url = url.clone();

@@ -22,6 +22,9 @@ type Reply<T> = Result<Response<T>, Status>;
 impl Auth for Service {
     async fn auth_enable(&self, request: Request<pb::AuthEnableRequest>) -> Reply<pb::AuthEnableResponse> {
         let header = self.apply(request, |_| Change::Enabled(true)).await?;
+        if let Some(reason) = self.options.open_peer_urls {
+            tracing::warn!(reason, "a user can get around its permissions by acting as a member");
+        }
         Ok(Response::new(pb::AuthEnableResponse { header }))
     }
 
@@ -44,10 +47,11 @@ impl Auth for Service {
         &self,
         request: Request<pb::AuthenticateRequest>,
     ) -> Reply<pb::AuthenticateResponse> {
-        // The request may carry the expired token that it replaces, so its credentials are not read.
+        // The request may carry the expired token that it replaces, so only its certificate is read.
         self.check_admission(wants_leader(request.metadata()))?;
+        let connected = self.node.for_user(self.credentials(&request).certificate_name);
         let pb::AuthenticateRequest { name, password } = request.into_inner();
-        let token = self.node.log_in(name, password).await?;
+        let token = connected.log_in(name, password).await?;
         Ok(Response::new(pb::AuthenticateResponse { header: self.header(), token }))
     }
 

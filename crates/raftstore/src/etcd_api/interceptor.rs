@@ -32,7 +32,7 @@ pub(super) enum Needs {
 #[derive(Clone)]
 pub(super) struct Credentials {
     token: Option<AsciiMetadataValue>,
-    certificate_name: Arc<str>,
+    pub(super) certificate_name: Arc<str>,
 }
 
 impl Service {
@@ -75,7 +75,8 @@ impl Service {
         let user = match &credentials.token {
             Some(token) if self.node.rights().is_enabled() => {
                 let token = token.as_bytes().strip_prefix(b"Bearer ").unwrap_or(token.as_bytes());
-                Box::pin(self.node.token_user(token, self.options.token_ttl)).await?.into()
+                let connected = self.node.for_user(Arc::clone(&credentials.certificate_name));
+                Box::pin(connected.token_user(token, self.options.token_ttl)).await?.into()
             }
             _ => Arc::clone(&credentials.certificate_name),
         };

@@ -66,7 +66,8 @@ impl Maintenance for Service {
     }
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        self.admit_to_learner(request, Needs::Identity).await?;
+        let (client, _) = self.admit_to_learner(request, Needs::Identity).await?;
+        let _turn = client.take_side_turn().await?;
 
         let leader = self.node.reported_leader();
         let progress = self.node.progress();

@@ -89,7 +89,7 @@ struct Service {
 /// Returns etcd's services for `node`, to serve on the client URLs.
 pub fn routes(node: Node, options: Options) -> Routes {
     let message_max = node.limits().request_bytes + OVERHEAD;
-    let service = Arc::new(Service { node: node.for_user(Arc::default()), options });
+    let service = Arc::new(Service { node: node.without_rights(), options });
 
     Routes::new(WithEtcdStatus(
         KvServer::from_arc(Arc::clone(&service))

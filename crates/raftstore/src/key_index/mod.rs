@@ -104,7 +104,7 @@ impl LeaseRecord {
 }
 
 /// Length of a record without key and value.
-const FRAME: usize = 1 + 8 + 8 + 8 + 4 + 4;
+pub(crate) const FRAME: usize = 1 + 8 + 8 + 8 + 4 + 4;
 
 /// A change of one key, with its value.
 ///

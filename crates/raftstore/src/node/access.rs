@@ -5,8 +5,8 @@
 
 use super::propose::AppliedCommand;
 use super::{Node, Result};
-use crate::state_machine::State;
 use crate::state_machine::auth::{self, AuthError, Permissions, Rights};
+use crate::state_machine::{State, operations};
 use pintle_storage::{Error, Revision};
 use pintle_wire::etcdserverpb::TxnRequest;
 use pintle_wire::etcdserverpb::request_op::Request;
@@ -19,6 +19,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 
+/// Maximum number of compares and operations in a transaction, with nested ones. etcd limits only each of its lists.
+const OPERATIONS_MAX: usize = 512;
 /// Time for which a write keeps its turn after its client has cancelled it.
 const CANCELLED_TURN: Duration = Duration::from_secs(1);
 
@@ -29,6 +31,11 @@ impl Node {
     pub fn for_user(&self, user: Arc<str>) -> Node {
         let account = self.store().with_state(|state| self.inner.accounts.open(&state.rights, &user));
         Node { user: Some(user), account, ..self.clone() }
+    }
+
+    /// Returns a node that has no rights while authentication is enabled, and uses nobody's account.
+    pub(crate) fn without_rights(self) -> Node {
+        Node { user: Some(Arc::default()), account: None, ..self }
     }
 
     /// The users, roles and tenants that this member has applied.
@@ -49,6 +56,7 @@ impl Node {
             return Ok(());
         }
 
+        let _turn = self.take_turn(0).await?;
         Box::pin(self.linearize()).await?;
         self.check(&check)
     }
@@ -77,10 +85,22 @@ impl Node {
         Ok(())
     }
 
-    /// Rejects a transaction that a tenant may not send, whatever its permissions are.
-    pub(super) fn check_cost(&self, txn: &TxnRequest) -> Result<()> {
-        let is_too_expensive = self.with_tenant(|_| auth::is_too_expensive(txn)).unwrap_or(false);
-        if is_too_expensive { Err(Error::TooManyOps.into()) } else { Ok(()) }
+    /// Rejects a transaction with more operations than a client without the role `root` may send.
+    pub(super) fn check_operation_count(&self, txn: &TxnRequest) -> Result<()> {
+        if self.account.is_some() && operations(txn) > OPERATIONS_MAX {
+            Err(Error::TooManyOps.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the stored bytes that a transaction of a client without the role `root` reads, unless they are too many.
+    /// The error tells something about those keys, so the permissions must be checked first.
+    pub(super) fn stored_bytes_read(&self, txn: &TxnRequest) -> Result<usize> {
+        if self.account.is_none() {
+            return Ok(0);
+        }
+        self.store().with_state(|state| auth::bytes_read(state, txn)).ok_or(Error::TooLarge.into())
     }
 
     /// Calls `read` if the client is a tenant.
@@ -99,7 +119,8 @@ impl Node {
         let mut turn = WriteTurn { node: self, permit: None };
         if let Some(account) = &self.account {
             let bytes = command.encoded_len();
-            let permit = self.take_turn(bytes).await?;
+            let bytes_read = if let Command::Txn(txn) = &command { self.stored_bytes_read(txn)? } else { 0 };
+            let permit = self.take_turn(bytes + bytes_read).await?;
 
             if let Command::Txn(txn) = &command
                 && self.store().with_state(|state| auth::exceeds_limit(state, txn, &mut 0))

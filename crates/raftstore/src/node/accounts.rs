@@ -5,6 +5,7 @@
 
 use super::{Node, Result};
 use crate::state_machine::auth::Rights;
+use crate::watch::CLIENT_READS_MAX;
 use parking_lot::Mutex;
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::tenants::{Tenant, Usage};
@@ -16,10 +17,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Maximum number of small calls of a user that run at once.
 const CALLS_MAX: u32 = 32;
-/// A write counts as one more call for each multiple of this size in bytes.
+/// A transaction counts as one more call for each multiple of this size in bytes.
 const CALL_BYTES: usize = 8 << 10;
 /// Maximum number of watches of a user. kube-apiserver has one for each resource.
 const WATCHES_MAX: usize = 8192;
+/// A watch counts as one more for each multiple of this size of its keys, in bytes.
+const WATCH_BYTES: usize = 1 << 10;
+/// Maximum number of open scans of a user, each of which holds a list of its keys, and of its running status calls.
+const SIDE_CALLS_MAX: usize = 16;
 /// Time after which a call that waits for its turn fails with `too many requests`.
 const WAIT_MAX: Duration = Duration::from_secs(4);
 
@@ -33,27 +38,35 @@ pub(super) struct Account {
     running_calls: Arc<Semaphore>,
     /// Has one permit, for a read on a blocking thread.
     long_reads: Arc<Semaphore>,
+    side_calls: Arc<Semaphore>,
     watches: Arc<Semaphore>,
+    history_reads: Arc<Semaphore>,
     calls: AtomicU64,
     pub(super) written_bytes: AtomicU64,
     pub(super) rejected_calls: AtomicU64,
 }
 
 impl Accounts {
-    /// The account of a user. `None` if the user does not exist, or may do everything.
+    /// The account of a user. `None` if the user may do everything. Anonymous clients and unknown users share one.
     pub(super) fn open(&self, rights: &Rights, user: &str) -> Option<Arc<Account>> {
-        rights.restrictions(user).ok()??;
+        let user = match rights.restrictions(user) {
+            Ok(None) => return None,
+            Ok(Some(_)) => user,
+            Err(_) => "",
+        };
 
         let mut accounts = self.0.lock();
         if let Some(account) = accounts.get(user) {
             return Some(Arc::clone(account));
         }
 
-        accounts.retain(|name, _| rights.user(name).is_some());
+        accounts.retain(|name, _| name.is_empty() || rights.user(name).is_some());
         let account = Arc::new(Account {
             running_calls: Arc::new(Semaphore::new(CALLS_MAX as usize)),
             long_reads: Arc::new(Semaphore::new(1)),
             watches: Arc::new(Semaphore::new(WATCHES_MAX)),
+            history_reads: Arc::new(Semaphore::new(CLIENT_READS_MAX)),
+            side_calls: Arc::new(Semaphore::new(SIDE_CALLS_MAX)),
             calls: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
             rejected_calls: AtomicU64::new(0),
@@ -64,7 +77,7 @@ impl Accounts {
 }
 
 impl Node {
-    /// Waits until the client may run a call that writes this many bytes. The call must hold the result.
+    /// Waits until the client may run a call that moves this many bytes. The call must hold the result.
     pub(super) async fn take_turn(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
         account.calls.fetch_add(1, Ordering::Relaxed);
@@ -81,9 +94,22 @@ impl Node {
         acquire(&account.long_reads, 1).await.map(Some)
     }
 
+    /// Waits until the client may begin a scan or a status call. These don't wait behind its writes.
+    pub(crate) async fn take_side_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
+        let Some(account) = &self.account else { return Ok(None) };
+        acquire(&account.side_calls, 1).await.map(Some)
+    }
+
+    /// What limits the reads from disk for all watches of the client.
+    pub(crate) fn history_reads(&self) -> Option<&Arc<Semaphore>> {
+        self.account.as_ref().map(|account| &account.history_reads)
+    }
+
     /// Counts a watch of the client, which must hold the result.
-    pub(crate) fn count_watch(&self) -> Result<Option<OwnedSemaphorePermit>> {
-        let permit = self.account.as_ref().map(|account| Arc::clone(&account.watches).try_acquire_owned());
+    pub(crate) fn count_watch(&self, key_bytes: usize) -> Result<Option<OwnedSemaphorePermit>> {
+        let weight = u32::try_from(1 + key_bytes / WATCH_BYTES).unwrap_or(u32::MAX);
+        let permit =
+            self.account.as_ref().map(|account| Arc::clone(&account.watches).try_acquire_many_owned(weight));
         permit.transpose().map_err(|_| Error::NotApplied(Reason::TooManyRequests).into())
     }
 

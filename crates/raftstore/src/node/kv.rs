@@ -20,6 +20,8 @@ use tracing::Instrument;
 
 /// Maximum number of large ranges that are read at once. The memory of a response is known only when it is complete.
 pub(super) const LARGE_READS_MAX: usize = 4;
+/// Size in bytes from which the reading transaction of a restricted user is large, however few keys it has.
+const LARGE_TXN_BYTES: usize = 256 << 10;
 
 impl Node {
     /// Reads keys. The result includes all acknowledged writes, unless the request is serializable: then it is this
@@ -102,7 +104,7 @@ impl Node {
     }
 
     async fn run_txn(&self, request: TxnRequest) -> Result<TxnResponse> {
-        self.check_cost(&request)?;
+        self.check_operation_count(&request)?;
         let request = checked_txn(request, self.inner.limits.txn_ops).await?;
         self.check_revisions(&request)?;
         if is_txn_readonly(&request) {
@@ -121,8 +123,7 @@ impl Node {
         if !is_txn_serializable(request) {
             self.linearize().instrument(spans::read_index()).await?;
         }
-        let check =
-            || self.check(|state, user| state.check(user, |held| held.permits_txn(&state.leases, request)));
+        let check = || self.check(|state, user| state.check(user, |held| held.permits_txn(state, request)));
         check()?;
 
         let store = &self.inner.store;
@@ -133,7 +134,8 @@ impl Node {
             range_end: compare.range_end.clone(),
             ..RangeRequest::default()
         });
-        let is_large = ranges(request).flatten().any(|range| store.is_large(range))
+        let is_large = self.stored_bytes_read(request)? > LARGE_TXN_BYTES
+            || ranges(request).flatten().any(|range| store.is_large(range))
             || compared_ranges.any(|range| store.is_large(&range));
 
         let read = if is_large {

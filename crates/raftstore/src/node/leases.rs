@@ -104,7 +104,7 @@ impl Node {
             // A follower may not know the lease yet, or all of its keys.
             self.linearize().await?;
         }
-        self.authorize(|state, user| state.check(user, |held| held.may_use_lease(&state.leases, id))).await?;
+        self.check(|state, user| state.check(user, |held| held.may_use_lease(state, id)))?;
 
         self.inner
             .run_on_leader(id, Inner::keep_alive_as_leader, |peer, id| {

@@ -33,6 +33,8 @@ impl Node {
 
     /// Checks the password of a user, and returns a new token.
     pub(crate) async fn log_in(&self, name: String, password: String) -> Result<String> {
+        // One login at a time for each certificate, so that its wrong passwords keep no other client from logging in.
+        let _turn = self.take_long_read_turn().await?;
         self.linearize().await?;
         let rights = self.rights();
         if !rights.is_enabled() {
@@ -68,6 +70,7 @@ impl Node {
         let is_valid = || self.store().tokens().renew(name, digest(&SHA256, secret).as_ref(), ttl);
         if !is_valid() {
             // The client may have just logged in on another member.
+            let _turn = self.take_turn(0).await?;
             self.linearize().await?;
             if !is_valid() {
                 return Err(AuthError::InvalidToken.into());

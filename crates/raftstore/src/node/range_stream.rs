@@ -96,7 +96,7 @@ impl Node {
     /// [`NodeError`], immediately or as the last item of the stream.
     pub async fn scan(&self, request: ScanRequest) -> Result<BoxStream<'static, Result<ScanResponse>>> {
         check_key(&request.key)?;
-        let _turn = self.take_turn(0).await?;
+        let turn = self.take_side_turn().await?;
         self.linearize().await?;
         self.check_read(&request.key, &request.range_end, request.revision)?;
 
@@ -117,8 +117,10 @@ impl Node {
         });
 
         let node = self.clone();
-        let checked = parts
-            .map(move |part| node.check_read(&request.key, &request.range_end, request.revision).and(part));
+        let checked = parts.map(move |part| {
+            let _until_the_stream_ends = &turn;
+            node.check_read(&request.key, &request.range_end, request.revision).and(part)
+        });
         Ok(checked.boxed())
     }
 

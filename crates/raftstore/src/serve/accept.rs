@@ -3,7 +3,7 @@
 use super::authority::AuthorityFilter;
 use super::listener::{Listener, Listening};
 use super::rejection_log::Rejections;
-use crate::call_memory::{Client, ClientFlows, ConnectionInfo};
+use crate::call_memory::{Client, ConnectionInfo, FlowsByName};
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream::{self, Stream, StreamExt};
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
@@ -50,7 +50,7 @@ impl Connection {
         stream: Box<dyn Duplex>,
         address: IpAddr,
         certificate_name: Arc<str>,
-        budget: Option<&Arc<MemoryBudget>>,
+        memory: Option<&ListenerMemory>,
     ) -> Result<Connection, NoMemory> {
         let mut connection = Connection {
             stream,
@@ -60,9 +60,9 @@ impl Connection {
             closing: None,
         };
 
-        if let Some(budget) = budget {
+        if let Some(ListenerMemory { budget, flows }) = memory {
             let open = budget.connect()?;
-            let flows = Arc::new(ClientFlows::new(address));
+            let flows = flows.join(&connection.certificate_name, address);
             connection.client = Some(Client { connection: Arc::clone(open.memory()), flows });
             connection.closing = Some(async move { open.memory().closing().await }.boxed().fuse());
         }
@@ -102,6 +102,7 @@ pub(super) fn incoming(
     let revoking = tls.clone().filter(ServerTls::has_crl);
     let tls = if uses_tls { tls } else { None };
     let rejections = Arc::default();
+    let memory = memory.map(|budget| ListenerMemory { budget, flows: Arc::default() });
     let accepting =
         Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };
 
@@ -131,7 +132,13 @@ struct Accepting {
     ready: mpsc::Sender<Connection>,
     handshakes: TaskTracker,
     rejections: Arc<Rejections>,
-    memory: Option<Arc<MemoryBudget>>,
+    memory: Option<ListenerMemory>,
+}
+
+#[derive(Clone)]
+struct ListenerMemory {
+    budget: Arc<MemoryBudget>,
+    flows: Arc<FlowsByName>,
 }
 
 impl Accepting {

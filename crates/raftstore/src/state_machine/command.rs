@@ -52,21 +52,6 @@ pub fn operations(txn: &TxnRequest) -> usize {
     txn.compare.len() + txn.success.len() + txn.failure.len() + inner.sum::<usize>()
 }
 
-/// Calls `visit` with `key` and `range_end` of each compare and operation, including nested transactions.
-pub(crate) fn for_each_range<'a>(txn: &'a TxnRequest, visit: &mut impl FnMut(&'a Bytes, &'a Bytes)) {
-    for compare in &txn.compare {
-        visit(&compare.key, &compare.range_end);
-    }
-    for operation in txn.success.iter().chain(&txn.failure) {
-        match &operation.request {
-            Some(Request::RequestRange(range)) => visit(&range.key, &range.range_end),
-            Some(Request::RequestDeleteRange(delete)) => visit(&delete.key, &delete.range_end),
-            Some(Request::RequestTxn(inner)) => for_each_range(inner, visit),
-            Some(Request::RequestPut(_)) | None => {}
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -15,7 +15,6 @@ mod leases;
 mod range;
 mod txn;
 
-pub(crate) use command::for_each_range;
 pub use command::{NESTED_TXNS_MAX, decode, operations};
 pub use leases::{GrantedLease, Lease, Leases};
 pub use range::{Selection, select, select_chunk};

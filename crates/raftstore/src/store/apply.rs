@@ -6,12 +6,11 @@ use crate::crash_point::CrashPoint;
 use crate::key_index::{Change, Span};
 use crate::log::EntryId;
 use crate::records::{LeaseChange, Records};
-use crate::state_machine::{
-    self, Applied, ApplyError, State, StateGuard, decode, for_each_range, operations,
-};
+use crate::state_machine::{self, Applied, ApplyError, State, StateGuard, decode, operations};
 use bytes::Bytes;
 use parking_lot::RwLockWriteGuard;
 use pintle_wire::etcdserverpb::TxnRequest;
+use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::pintle::command::Command;
 use pintle_wire::pintle::command::command::Command as Body;
 use std::sync::Arc;
@@ -284,6 +283,21 @@ impl Store {
             // It merges the permissions of all users, and may count the keys of a tenant.
             Some(Body::AuthChange(_)) => LONG + 1,
             _ => 1,
+        }
+    }
+}
+
+/// Calls `visit` with `key` and `range_end` of each compare and operation, including nested transactions.
+fn for_each_range<'a>(txn: &'a TxnRequest, visit: &mut impl FnMut(&'a Bytes, &'a Bytes)) {
+    for compare in &txn.compare {
+        visit(&compare.key, &compare.range_end);
+    }
+    for operation in txn.success.iter().chain(&txn.failure) {
+        match &operation.request {
+            Some(Request::RequestRange(range)) => visit(&range.key, &range.range_end),
+            Some(Request::RequestDeleteRange(delete)) => visit(&delete.key, &delete.range_end),
+            Some(Request::RequestTxn(inner)) => for_each_range(inner, visit),
+            Some(Request::RequestPut(_)) | None => {}
         }
     }
 }

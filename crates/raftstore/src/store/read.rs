@@ -17,6 +17,8 @@ const TRIES: usize = 3;
 const STEP: usize = 1024;
 /// A range with more keys than this is large.
 const LARGE: usize = 1000;
+/// So is a range with more bytes than this.
+const LARGE_BYTES: u64 = 4 << 20;
 /// Records read at once.
 const AT_ONCE: usize = 256;
 /// Approximate number of bytes read at once when all records are read.
@@ -45,7 +47,7 @@ impl Store {
         })
     }
 
-    /// Whether a range has so many keys that it should be served on a blocking thread. A limit does not matter, because
+    /// Whether a range has so many keys or bytes that it should be served on a blocking thread. A limit does not matter, because
     /// all keys are counted.
     pub fn is_large(&self, request: &RangeRequest) -> bool {
         if request.range_end.is_empty() {
@@ -55,7 +57,9 @@ impl Store {
         let span = Span::of(&request.key, &request.range_end);
         let inner = self.shared.state.read();
         // Not `None`: the index may have versions beyond this revision, from a command that is being applied.
-        inner.state.index.range(&span, Some(inner.state.revision)).nth(LARGE).is_some()
+        let mut keys = inner.state.index.range(&span, Some(inner.state.revision)).fuse();
+        let bytes: u64 = keys.by_ref().take(LARGE).map(|found| u64::from(found.record_bytes)).sum();
+        bytes > LARGE_BYTES || keys.next().is_some()
     }
 
     /// Serves a transaction that contains only ranges, all at the same revision. See [`range`](Store::range).
@@ -147,6 +151,7 @@ impl Store {
 
         let mut bytes = Vec::new();
         metadata.encode(&mut bytes);
+        bytes.extend_from_slice(metadata.rights.encoded());
         for LeaseRecord { id, ttl, checkpoint } in leases {
             bytes.extend_from_slice(&id.to_le_bytes());
             bytes.extend_from_slice(&ttl.to_le_bytes());

@@ -13,6 +13,8 @@ use tokio::sync::{Semaphore, watch};
 const REMEMBERED: usize = 1024;
 /// Maximum number of watchers that read from disk at the same time.
 const READERS: usize = 4;
+/// Up to this many changes of a revision are compared with the ranges one by one.
+const FEW_CHANGES: usize = 4;
 /// Stands for the directory of a range that reaches beyond one. No segment of a key contains a slash.
 const NO_DIRECTORY: &[u8] = b"/";
 
@@ -69,16 +71,13 @@ impl WatcherGroups {
     pub(crate) fn publish(&self, revisions: &[Arc<[Change]>], revision: u64) {
         let groups = self.groups.lock();
         let mut to_notify: Vec<&Arc<WatcherGroup>> = Vec::new();
-        for change in revisions.iter().flat_map(|changes| changes.iter()) {
-            let record = &change.record;
-            let own_directory = first_segment(&record.key).and_then(|name| groups.ranges.get(name));
-            let candidates = own_directory.into_iter().chain(groups.ranges.get(NO_DIRECTORY)).flatten();
-            let ranges = candidates.filter(|group| group.span.contains(&record.key));
-            for group in groups.keys.get(&record.key).into_iter().chain(ranges) {
-                if group.add_match(record.version.at.revision) {
+        for changes in revisions {
+            let Some(first) = changes.first() else { continue };
+            groups.for_each_match(changes, |group| {
+                if group.add_match(first.record.version.at.revision) {
                     to_notify.push(group);
                 }
-            }
+            });
         }
 
         // After the matches: a watcher skips all revisions up to `published` that its group has not matched.
@@ -153,6 +152,32 @@ impl WatcherGroups {
 }
 
 impl Groups {
+    /// Calls `visit` at least once for each group that one of the changes matches.
+    fn for_each_match<'a>(&'a self, changes: &[Change], mut visit: impl FnMut(&'a Arc<WatcherGroup>)) {
+        let keys = changes.iter().map(|change| &change.record.key);
+        keys.clone().filter_map(|key| self.keys.get(key)).for_each(&mut visit);
+
+        if changes.len() <= FEW_CHANGES {
+            for key in keys {
+                let own_directory = first_segment(key).and_then(|name| self.ranges.get(name));
+                let candidates = own_directory.into_iter().chain(self.ranges.get(NO_DIRECTORY)).flatten();
+                candidates.filter(|group| group.span.contains(key)).for_each(&mut visit);
+            }
+            return;
+        }
+
+        // A delete of 100,000 keys must not be compared with each of a thousand ranges, key by key.
+        let mut sorted: Vec<&Bytes> = keys.collect();
+        sorted.sort_unstable();
+        for group in self.ranges.values().flatten() {
+            let (Span::Key(start) | Span::Between(start, _) | Span::From(start)) = &group.span;
+            let first_candidate = sorted.get(sorted.partition_point(|key| *key < start));
+            if first_candidate.is_some_and(|key| group.span.contains(key)) {
+                visit(group);
+            }
+        }
+    }
+
     fn find(&self, span: &Span) -> Option<&Arc<WatcherGroup>> {
         match span {
             Span::Key(key) => self.keys.get(key),

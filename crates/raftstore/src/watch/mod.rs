@@ -21,6 +21,9 @@ pub(crate) use groups::WatcherGroups;
 use std::sync::Arc;
 pub use watcher::Watcher;
 
+/// Maximum number of reads from disk that the watches of one client have begun, and whose events it has not taken.
+pub(crate) const CLIENT_READS_MAX: usize = 4;
+
 /// Options of a watch.
 #[derive(Clone, Debug)]
 pub struct WatchOptions {

@@ -4,8 +4,8 @@ use super::cursor::{Cursor, ReadFrom, ReadOutcome, SentRevision, Subscription, W
 use super::{EventBatch, WatchError, WatchOptions};
 use crate::executor::blocking;
 use std::sync::Arc;
-use tokio::sync::watch;
-use tokio::task::yield_now;
+use tokio::sync::{Semaphore, watch};
+use tokio::task::{JoinSet, yield_now};
 
 /// A watch, which consists only of its position.
 #[derive(Debug)]
@@ -13,6 +13,8 @@ pub struct Watcher {
     cursor: Cursor,
     notifier: watch::Receiver<u64>,
     phase: Phase,
+    /// Limits the reads from disk that a client has begun and not taken yet, together with its other watches.
+    pub(crate) client_reads: Option<Arc<Semaphore>>,
 }
 
 /// State of a watch as its reader knows it.
@@ -42,7 +44,7 @@ impl Watcher {
 
         let subscription = Arc::new(Subscription { source, group });
         let cursor = Cursor { subscription, request: Arc::new(request), position };
-        Watcher { cursor, notifier, phase }
+        Watcher { cursor, notifier, phase, client_reads: None }
     }
 
     /// Waits for the next events and returns about `max_bytes` of them; a single larger revision is returned whole.
@@ -107,18 +109,29 @@ impl Watcher {
     }
 
     async fn read_on_disk(&mut self, max_bytes: usize) -> Result<ReadOutcome, WatchError> {
+        let _turn = match &self.client_reads {
+            Some(reads) => Some(reads.acquire().await.map_err(|_| WatchError::Stopped)?),
+            None => None,
+        };
         let readers = Arc::clone(&self.cursor.subscription.source.watcher_groups().readers);
-        let permit = readers.acquire_owned().await.map_err(|_| WatchError::Stopped)?;
-
         // The thread reads with a copy, so the position stays as it is if this future is dropped.
         let mut cursor = self.cursor.clone();
-        let read = blocking(move || {
-            let read = cursor.read(max_bytes, ReadFrom::Disk);
-            drop(permit);
-            (read, cursor.position)
+
+        // Nobody polls this future while its client does not read. If it got a permit then, it would keep that permit
+        // from the watches of all other clients. So a task waits for it.
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            let permit = readers.acquire_owned().await;
+            let reading = blocking(move || {
+                let read = cursor.read(max_bytes, ReadFrom::Disk);
+                drop(permit);
+                (read, cursor.position)
+            });
+            reading.await
         });
 
-        let (read, position) = read.await.map_err(|error| {
+        let ended = task.join_next().await.expect("the set has a task");
+        let (read, position) = ended.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
             tracing::error!(%error, "reading the history for a watch failed; the watch ends");
             WatchError::Stopped
         })?;

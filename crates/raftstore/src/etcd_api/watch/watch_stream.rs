@@ -6,7 +6,7 @@ use crate::etcd_api::message_limit::stream_status;
 use crate::etcd_api::{OVERHEAD, Service};
 use crate::key_index::Span;
 use crate::node::{Node, NodeError};
-use crate::watch::{Coverage, EventBatch, SentRevision, WatchError, WatchOptions, Watcher};
+use crate::watch::{CLIENT_READS_MAX, Coverage, EventBatch, SentRevision, WatchError, WatchOptions, Watcher};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, FuturesUnordered};
@@ -18,7 +18,7 @@ use pintle_wire::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse}
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -36,6 +36,8 @@ pub(super) struct ServerWatchStream {
     requests: BoxStream<'static, Result<WatchRequest, Status>>,
     tasks: FuturesUnordered<BoxFuture<'static, (WatchTask, WatchOutcome)>>,
     watches: HashMap<i64, OpenWatch>,
+    /// Limits the reads from disk, unless the account of a user does that for all of its streams.
+    history_reads: Arc<Semaphore>,
     next_id: i64,
     /// Responses to send next.
     responses: VecDeque<WatchResponse>,
@@ -74,6 +76,7 @@ impl ServerWatchStream {
             requests: requests.chain(stream::pending()).boxed(),
             tasks: FuturesUnordered::new(),
             watches: HashMap::new(),
+            history_reads: Arc::new(Semaphore::new(CLIENT_READS_MAX)),
             next_id: 0,
             responses: VecDeque::new(),
             last_event: 0,
@@ -112,9 +115,11 @@ impl ServerWatchStream {
             }
             Some(RequestUnion::CreateRequest(mut request)) => {
                 // As in etcd, an empty key means the first possible key.
-                if request.key.is_empty() {
-                    request.key = Bytes::from_static(&[0]);
-                }
+                let key: &[u8] = if request.key.is_empty() { &[0] } else { &request.key };
+                // Slices would keep the whole message in memory for as long as the watch runs.
+                request.key = Bytes::copy_from_slice(key);
+                request.range_end = Bytes::copy_from_slice(&request.range_end);
+
                 match WatchPermission::request(&self.service, &self.credentials, &request).await {
                     Ok(permission) => self.create(request, permission),
                     Err(
@@ -161,7 +166,9 @@ impl ServerWatchStream {
 
         let options = watch_options(&request);
         let from_now = options.from.is_none();
-        let watcher = self.service.node.watch(options);
+        let mut watcher = self.service.node.watch(options);
+        watcher.client_reads =
+            Some(Arc::clone(permission.client.history_reads().unwrap_or(&self.history_reads)));
 
         // A client that requested no revision resumes after the one in this header.
         let revision = if from_now { watcher.position() - 1 } else { self.service.node.revision() };
@@ -320,7 +327,7 @@ impl WatchPermission {
         let client = service.identify(credentials, Needs::Permissions).await?;
         client.authorize(|state, user| state.check(user, |held| held.may_read(key, range_end))).await?;
         Ok(WatchPermission {
-            _counted: client.count_watch()?,
+            _counted: client.count_watch(key.len() + range_end.len())?,
             client,
             key: key.clone(),
             range_end: range_end.clone(),

@@ -12,7 +12,7 @@ mod tenants;
 
 pub use permissions::Permissions;
 pub use pintle_wire::pintle::command::AuthError;
-pub(crate) use tenants::{exceeds_limit, is_too_expensive, lease_ids};
+pub(crate) use tenants::{bytes_read, exceeds_limit, lease_ids};
 
 use bytes::Bytes;
 use pintle_wire::authpb::{Role, User};
@@ -86,6 +86,11 @@ impl Rights {
     pub fn role(&self, name: &str) -> Option<&Role> {
         let index = self.state.roles.binary_search_by_key(&name, |role| &role.name).ok()?;
         Some(&self.state.roles[index])
+    }
+
+    /// Whether a lease ID is reserved for a tenant.
+    fn is_tenant_lease(&self, id: i64) -> bool {
+        self.state.tenants.iter().any(|tenant| lease_ids(&tenant.name).contains(&id))
     }
 
     fn tenant(&self, name: &[u8]) -> Option<&Tenant> {

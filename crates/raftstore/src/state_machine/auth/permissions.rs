@@ -4,7 +4,7 @@
 use super::changes::require;
 use super::tenants::{LEASES_MAX, lease_ids};
 use super::{AuthError, ROOT, Rights};
-use crate::state_machine::{Lease, Leases, State};
+use crate::state_machine::{Lease, State};
 use bytes::Bytes;
 use pintle_wire::authpb::permission::Type;
 use pintle_wire::authpb::{Permission, User};
@@ -17,10 +17,9 @@ use std::ops::Bound;
 impl State {
     /// Checks that `user` may run a command. The match has no wildcard, so a new command needs a rule to compile.
     pub(crate) fn check_command(&self, user: &str, command: &Command) -> Result<(), AuthError> {
-        let leases = &self.leases;
         match command {
-            Command::Txn(txn) => self.check(user, |held| held.permits_txn(leases, txn)),
-            Command::LeaseRevoke(revoke) => self.check(user, |held| held.may_use_lease(leases, revoke.id)),
+            Command::Txn(txn) => self.check(user, |held| held.permits_txn(self, txn)),
+            Command::LeaseRevoke(revoke) => self.check(user, |held| held.may_use_lease(self, revoke.id)),
             Command::LeaseGrant(grant) => self.check_lease_grant(user, grant.id),
             Command::Compact(_)
             | Command::AuthChange(_)
@@ -40,13 +39,11 @@ impl State {
     }
 
     fn check_lease_grant(&self, user: &str, id: i64) -> Result<(), AuthError> {
-        let Some(tenant) = self.rights.restrictions(user)?.and_then(Permissions::tenant) else {
-            return Ok(());
-        };
+        let Some(held) = self.rights.restrictions(user)? else { return Ok(()) };
+        require(held.owns_lease_id(&self.rights, id), AuthError::PermissionDenied)?;
 
-        let own_ids = lease_ids(&tenant.name);
-        require(own_ids.contains(&id), AuthError::PermissionDenied)?;
-        require(self.leases.count_in(own_ids) < LEASES_MAX, AuthError::TooManyLeases)
+        let leases = held.tenant().map_or(0, |tenant| self.leases.count_in(lease_ids(&tenant.name)));
+        require(leases < LEASES_MAX, AuthError::TooManyLeases)
     }
 }
 
@@ -87,38 +84,46 @@ impl Permissions {
     }
 
     /// Whether the user may run both branches of a transaction.
-    pub(crate) fn permits_txn(&self, leases: &Leases, txn: &TxnRequest) -> bool {
+    pub(crate) fn permits_txn(&self, state: &State, txn: &TxnRequest) -> bool {
         let mut requests = txn.success.iter().chain(&txn.failure).flat_map(|operation| &operation.request);
         txn.compare.iter().all(|compare| self.may_read(&compare.key, &compare.range_end))
-            && requests.all(|request| self.permits_operation(leases, request))
+            && requests.all(|request| self.permits_operation(state, request))
     }
 
-    fn permits_operation(&self, leases: &Leases, request: &Request) -> bool {
+    fn permits_operation(&self, state: &State, request: &Request) -> bool {
         match request {
             Request::RequestRange(range) => self.may_read(&range.key, &range.range_end),
             Request::RequestPut(put) => {
                 self.writable.contain(&put.key, b"")
-                    && self.may_use_lease(leases, put.lease)
+                    && self.may_use_lease(state, put.lease)
                     && (!put.prev_kv || self.may_read(&put.key, b""))
             }
             Request::RequestDeleteRange(delete) => {
                 self.writable.contain(&delete.key, &delete.range_end)
                     && (!delete.prev_kv || self.may_read(&delete.key, &delete.range_end))
             }
-            Request::RequestTxn(nested) => self.permits_txn(leases, nested),
+            Request::RequestTxn(nested) => self.permits_txn(state, nested),
         }
     }
 
     /// Whether the user may renew or revoke a lease, or attach a key to it. That needs the right to write all its keys.
     ///
     /// In etcd, a lease without keys belongs to everybody. A tenant could attach a key to the new lease of another
-    /// tenant, whose Events would then be denied. So a tenant may use an empty lease only if the ID is its own.
-    pub(crate) fn may_use_lease(&self, leases: &Leases, id: i64) -> bool {
-        let Some(lease) = leases.get(id) else { return true };
+    /// tenant, whose Events would then be denied. So an empty lease belongs to the owner of its ID.
+    pub(crate) fn may_use_lease(&self, state: &State, id: i64) -> bool {
+        let Some(lease) = state.leases.get(id) else { return true };
         if lease.keys.is_empty() {
-            return self.tenant().is_none_or(|tenant| lease_ids(&tenant.name).contains(&id));
+            return self.owns_lease_id(&state.rights, id);
         }
         self.writable.contain_keys(lease)
+    }
+
+    /// Each tenant has its own IDs. Other users share the remaining ones.
+    fn owns_lease_id(&self, rights: &Rights, id: i64) -> bool {
+        match &self.tenant {
+            Some(tenant) => lease_ids(&tenant.name).contains(&id),
+            None => !rights.is_tenant_lease(id),
+        }
     }
 
     /// Whether the user may read all keys of a lease.

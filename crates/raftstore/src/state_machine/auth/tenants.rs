@@ -5,8 +5,10 @@
 
 use super::changes::require;
 use super::{AuthError, ROOT};
-use crate::key_index::{Span, first_segment};
-use crate::state_machine::{State, for_each_range, operations};
+use crate::key_index::{FRAME, Span, first_segment};
+use crate::state_machine::State;
+use bytes::Bytes;
+use pintle_wire::etcdserverpb::compare::CompareTarget;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{PutRequest, TxnRequest};
 use pintle_wire::pintle::tenants::Tenant;
@@ -14,14 +16,14 @@ use std::ops::RangeInclusive;
 
 /// Maximum number of leases of a tenant. An API server needs one for each minute or each thousand Events.
 pub(super) const LEASES_MAX: usize = 4096;
-/// The history of a tenant may be this many times as large as its limit.
-const HISTORY_MULTIPLIER: u64 = 2;
+/// A tenant with its history may be this many times as large as its limit. A delete hardly changes that sum.
+const TOTAL_MULTIPLIER: u64 = 3;
 /// Where Kubernetes stores Leases and the addresses of API servers, below its prefix.
 const LEASE_DIRECTORIES: [&[u8]; 2] = [b"leases/", b"masterleases/"];
-/// Maximum number of compares and operations in a tenant's transaction, with those of nested transactions.
-const OPERATIONS_MAX: usize = 128;
-/// Maximum number of those that name a range of keys.
-const RANGES_MAX: usize = 4;
+/// Maximum of the stored bytes that a transaction may read. All other writes wait while one is applied.
+const BYTES_READ_MAX: usize = 8 << 20;
+/// What a key counts for if its value is not read.
+const KEY_BYTES: usize = 32;
 
 pub(super) fn check_name(name: &str, others: &[Tenant]) -> Result<(), AuthError> {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
@@ -36,11 +38,47 @@ pub(crate) fn lease_ids(tenant: &str) -> RangeInclusive<i64> {
     first..=first + i64::from(u32::MAX)
 }
 
-/// Whether a transaction is more than a tenant may send. All other writes wait while one is applied.
-pub(crate) fn is_too_expensive(txn: &TxnRequest) -> bool {
-    let mut ranges = 0;
-    for_each_range(txn, &mut |_, range_end| ranges += usize::from(!range_end.is_empty()));
-    ranges > RANGES_MAX || operations(txn) > OPERATIONS_MAX
+/// The stored bytes that all branches of a transaction read or copy. `None` if they exceed [`BYTES_READ_MAX`].
+pub(crate) fn bytes_read(state: &State, txn: &TxnRequest) -> Option<usize> {
+    let mut counter = ReadCounter { state, bytes: 0 };
+    counter.add_txn(txn)?;
+    Some(counter.bytes)
+}
+
+struct ReadCounter<'a> {
+    state: &'a State,
+    bytes: usize,
+}
+
+impl ReadCounter<'_> {
+    fn add_txn(&mut self, txn: &TxnRequest) -> Option<()> {
+        for compare in &txn.compare {
+            self.add_range(&compare.key, &compare.range_end, 0, compare.target() == CompareTarget::Value)?;
+        }
+
+        let mut requests = txn.success.iter().chain(&txn.failure).flat_map(|operation| &operation.request);
+        requests.try_for_each(|request| match request {
+            Request::RequestRange(range) => {
+                self.add_range(&range.key, &range.range_end, range.revision, !range.count_only)
+            }
+            Request::RequestPut(put) if put.prev_kv || put.ignore_value => {
+                self.add_range(&put.key, &Bytes::new(), 0, true)
+            }
+            Request::RequestPut(_) => Some(()),
+            Request::RequestDeleteRange(delete) => {
+                self.add_range(&delete.key, &delete.range_end, 0, delete.prev_kv)
+            }
+            Request::RequestTxn(nested) => self.add_txn(nested),
+        })
+    }
+
+    fn add_range(&mut self, key: &Bytes, range_end: &Bytes, revision: i64, reads_values: bool) -> Option<()> {
+        let revision = u64::try_from(revision).ok().filter(|revision| *revision > 0);
+        self.state.index.range(&Span::of(key, range_end), revision).try_for_each(|found| {
+            self.bytes += if reads_values { found.record_bytes as usize } else { KEY_BYTES };
+            (self.bytes <= BYTES_READ_MAX).then_some(())
+        })
+    }
 }
 
 /// Whether the puts in all branches of a transaction would take a tenant above its limit. `written` counts their bytes.
@@ -62,7 +100,8 @@ fn put_exceeds_limit(state: &State, put: &PutRequest, written: &mut u64) -> bool
 
     let stored = state.index.range(&Span::Key(put.key.clone()), None).next();
     let old_bytes = stored.map_or(0, |stored| u64::from(stored.record_bytes));
-    let new_bytes = if put.ignore_value { old_bytes } else { (put.key.len() + put.value.len()) as u64 };
+    let new_bytes =
+        if put.ignore_value { old_bytes } else { (FRAME + put.key.len() + put.value.len()) as u64 };
     *written += new_bytes;
 
     // A full tenant must still be able to clean up. Kubernetes updates most objects before it deletes them, and its
@@ -74,5 +113,5 @@ fn put_exceeds_limit(state: &State, put: &PutRequest, written: &mut u64) -> bool
 
     let size = state.index.directory_size(tenant.name.as_bytes());
     let grows_too_much = new_bytes > old_bytes && size.current - old_bytes + *written > limit;
-    grows_too_much || size.history + *written > limit.saturating_mul(HISTORY_MULTIPLIER)
+    grows_too_much || size.current + size.history + *written > limit.saturating_mul(TOTAL_MULTIPLIER)
 }
