@@ -68,6 +68,10 @@ impl Api {
         self.send(Method::PATCH, &target, Some(object)).await
     }
 
+    pub(super) async fn update(&self, target: &str, object: &Value) -> Response {
+        self.send(Method::PUT, target, Some(object)).await
+    }
+
     /// Starts a watch. Returns the status code and the body; `None` without a response.
     pub(super) async fn watch(&self, target: &str) -> Option<(u16, Body)> {
         let request = Request::get(target).body(Bytes::new()).ok()?;
@@ -76,8 +80,8 @@ impl Api {
         Some((response.status().as_u16(), response.into_body()))
     }
 
-    async fn send(&self, method: Method, target: &str, applied: Option<&Value>) -> Response {
-        let reason = match tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(method, target, applied)).await
+    async fn send(&self, method: Method, target: &str, object: Option<&Value>) -> Response {
+        let reason = match tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(method, target, object)).await
         {
             Ok(Ok(response)) => return response,
             Ok(Err(error)) => error.to_string(),
@@ -91,13 +95,13 @@ impl Api {
         &self,
         method: Method,
         target: &str,
-        applied: Option<&Value>,
+        object: Option<&Value>,
     ) -> Result<Response, Box<dyn Error + Send + Sync>> {
+        let content_type =
+            if method == Method::PATCH { "application/apply-patch+yaml" } else { "application/json" };
         let request = Request::builder().method(method).uri(target);
-        let request = match applied {
-            Some(object) => request
-                .header(CONTENT_TYPE, "application/apply-patch+yaml")
-                .body(object.to_string().into())?,
+        let request = match object {
+            Some(object) => request.header(CONTENT_TYPE, content_type).body(object.to_string().into())?,
             None => request.body(Bytes::new())?,
         };
 

@@ -64,6 +64,9 @@ pub(crate) struct Args {
     /// Encrypt all resources, and rotate the key under load and faults
     #[arg(long)]
     pub(super) encryption: bool,
+    /// Also renew and check node Leases, from so many connections that the API servers hold these heartbeats
+    #[arg(long, conflicts_with = "upgrade_from")]
+    pub(super) heartbeats: bool,
     /// Use small disks, let history fill them, and leave all compactions to the API servers
     #[arg(long, conflicts_with = "plain")]
     pub(super) small_disks: bool,

@@ -17,6 +17,7 @@ mod encryption;
 mod faults;
 mod full_disks;
 mod handover;
+mod heartbeats;
 mod markers;
 mod plane;
 mod probes;

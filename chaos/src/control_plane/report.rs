@@ -45,7 +45,7 @@ impl Findings {
         }
     }
 
-    fn add_evidence(&mut self, evidence: &Evidence) {
+    pub(super) fn add_evidence(&mut self, evidence: &Evidence) {
         let key = (evidence.guarantee, evidence.unit);
         *self.evidence.entry(key).or_default() += evidence.count;
 

@@ -2,6 +2,7 @@
 
 use super::encryption::{self, Key, ROTATION};
 use super::faults::{API_FAULTS, ApiFault};
+use super::heartbeats::Heartbeats;
 use super::plane::ControlPlane;
 use super::report::{Findings, Report};
 use super::steps::{Step, Steps};
@@ -141,8 +142,11 @@ impl Run<'_> {
         let mut extensions = EXTENSIONS.into_iter().map(Duration::from_secs);
         loop {
             let mut workload = self.start_round().await?;
+            let servers = if self.args.heartbeats { self.plane.servers.as_slice() } else { &[] };
+            let kubelets = Heartbeats::start(servers, self.findings.rounds).await?;
             let restore = self.inject_faults(&workload).await?;
             self.findings.violations = self.finish(&mut workload).await?;
+            kubelets.finish(&self.plane.servers, &mut self.findings).await;
             if self.has_violations() {
                 break;
             }

@@ -31,7 +31,7 @@ pub(crate) fn run_briefly() -> Outcome {
 /// Runs the modes that need nothing but the optimized build at `server`, each for `minutes`.
 pub(crate) fn run_long(server: &Path, minutes: &str) -> Outcome {
     program::run(cargo(&["chaos", "--minutes", minutes, "--binary"]).arg(server))?;
-    program::run(&mut control_plane(server, minutes))?;
+    program::run(control_plane(server, minutes).arg("--heartbeats"))?;
     program::run(control_plane(server, minutes).args(["--embedded", "--encryption"]))
 }
 
