@@ -29,7 +29,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Flags of `cargo xtask image`, `package` and `release`.
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 pub(crate) struct Args {
     /// Server program to package; a build of this work tree with the cargo profile `dist` if not set
     #[arg(long, value_name = "FILE")]
@@ -37,6 +37,12 @@ pub(crate) struct Args {
     /// Optimize the server for this profile of `cargo xtask profile`
     #[arg(long, value_name = "FILE", conflicts_with = "binary")]
     profile_data: Option<PathBuf>,
+    /// Record a profile under load first, and optimize the server for it; the default of `release`
+    #[arg(long, conflicts_with_all = ["binary", "profile_data"])]
+    profile_guided: bool,
+    /// LLVM's tool for profiles, in the version that `rustc -vV` names; by default rustup's
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["binary", "profile_data"])]
+    llvm_profdata: Option<PathBuf>,
     /// Directory with pintle-chaos and pintle-load; that of the server program if not set
     #[arg(long, value_name = "DIR")]
     tools: Option<PathBuf>,
@@ -81,7 +87,7 @@ pub(crate) fn release(args: &Args) -> Outcome {
     // First, so that a mistake is reported before the long build.
     let commit = release::check_sources()?;
 
-    let release = Release::load(args)?;
+    let release = Release::load(&Args { profile_guided: true, ..args.clone() })?;
     release::check_programs(&release, &commit)?;
     write_packages(&release, args, Authorities::Public)?;
 

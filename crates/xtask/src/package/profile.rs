@@ -14,6 +14,10 @@ const TRAINING_DIRECTORY: &str = "target/profile-guided/training";
 
 /// The rows of the comparison, with embedded and with separate storage.
 const COMPARE: &str = "compare --rounds=1 --scale=0.3";
+/// The production shape, in which requests arrive one by one, and the heartbeats of nodes are held.
+const PACED: &str = "compare --members=3 --apiservers=2 --rate=200 --rounds=1 --pods=500 \
+    --rows=create-pod-protobuf,patch-status,renew-lease,get-pod,cluster \
+    --nodes=1000 --pods-per-node=2 --pod-rate=2 --seconds=120";
 /// The requests of kubelets and controllers.
 const CLUSTER: &str = "cluster --nodes=100 --pod-rate=20 --seconds=20";
 /// The servers for [`CLUSTER`], which add replication and client certificates.
@@ -38,6 +42,23 @@ pub(crate) struct Args {
 /// # Errors
 /// If `llvm-profdata` is missing, or a build or the load fails.
 pub(crate) fn record(args: &Args) -> Outcome {
+    write_profile(args)?;
+    println!("next: cargo xtask package --profile-data {}", args.output.display());
+    Ok(())
+}
+
+/// Like [`record`], with the flags of the packages. Returns the file, with which the build can be repeated.
+pub(super) fn record_for_packages(packages: &super::Args) -> Result<PathBuf, Failure> {
+    let args = Args {
+        output: packages.output.join("pintle.profdata"),
+        llvm_profdata: packages.llvm_profdata.clone(),
+        pintle_load: packages.tools.as_ref().map(|tools| tools.join("pintle-load")),
+    };
+    write_profile(&args)?;
+    Ok(args.output)
+}
+
+fn write_profile(args: &Args) -> Outcome {
     // First, so that a mistake is reported before the long build.
     let llvm_profdata = find_llvm_profdata(args)?;
 
@@ -57,9 +78,7 @@ pub(crate) fn record(args: &Args) -> Outcome {
     program::run(merge.args(["merge", "--output"]).arg(&args.output).arg(training.counts()))?;
 
     let directory = &training.directory;
-    fs::remove_dir_all(directory).map_err(|error| Failure::file(directory, error))?;
-    println!("next: cargo xtask package --profile-data {}", args.output.display());
-    Ok(())
+    fs::remove_dir_all(directory).map_err(|error| Failure::file(directory, error))
 }
 
 fn find_llvm_profdata(args: &Args) -> Result<PathBuf, Failure> {
@@ -102,7 +121,8 @@ impl Training {
 
         let mut compare = self.command(&self.load, COMPARE);
         compare.arg(format!("embedded={server}")).arg(format!("separate={server},{server}"));
-        program::run(&mut compare)
+        program::run(&mut compare)?;
+        program::run(self.command(&self.load, PACED).arg(&self.server))
     }
 
     fn run_cluster(&self) -> Outcome {

@@ -4,7 +4,7 @@ use super::crates::{self, Crates};
 use super::file_tree::FileTree;
 use super::licenses::{self, Toolchain};
 use super::system::{self, SystemPackage};
-use super::{Args, build};
+use super::{Args, build, profile};
 use crate::failure::Failure;
 use crate::file::read;
 use crate::program::{self, printed};
@@ -131,6 +131,7 @@ fn programs(args: &Args) -> Result<Vec<Program>, Failure> {
     let server = match (&args.binary, &args.profile_data) {
         (Some(binary), _) => binary.clone(),
         (None, Some(profile)) => build::optimized_server(profile)?,
+        (None, None) if args.profile_guided => build::optimized_server(&profile::record_for_packages(args)?)?,
         (None, None) => build::server()?,
     };
     let tools = match (&args.tools, &args.binary) {
