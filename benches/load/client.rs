@@ -92,6 +92,16 @@ impl Client {
         Client { headers: Arc::new(headers), ..self }
     }
 
+    /// Replaces a connection that has ended with one to `endpoint`.
+    pub(crate) async fn reconnect_if_closed(&mut self, endpoint: &ApiEndpoint) -> Result<(), Failure> {
+        if self.connection.sender.is_closed() {
+            // The future of a handshake is large, and would otherwise be part of each request.
+            let client = Box::pin(Client::connect(endpoint)).await?;
+            *self = Client { headers: Arc::clone(&self.headers), ..client };
+        }
+        Ok(())
+    }
+
     /// Returns another client on the same connection.
     pub(crate) fn share(&self) -> Client {
         Client {

@@ -4,7 +4,7 @@
 use crate::client::Client;
 use crate::failure::Failure;
 use pintle_launcher::apiserver::{self, User};
-use pintle_launcher::pki::{Credentials, Subject};
+use pintle_launcher::pki::{Authority, Credentials, Subject};
 use pintle_launcher::{Log, Member, Process, Signal, free_address};
 use pintle_soak::Call;
 use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags};
@@ -43,7 +43,7 @@ const MEMBER_TLS_FLAGS: &[&str] = &[
     "--peer-client-cert-auth",
     "--peer-key-file=server.key",
     "--peer-trusted-ca-file=server.crt",
-    "--trusted-ca-file=server.crt",
+    "--trusted-ca-file=clients.crt",
 ];
 /// Further flags of the API servers of a [`Shape`], as kubeadm sets them.
 const PRODUCTION_FLAGS: &[&str] = &[
@@ -71,7 +71,7 @@ pub(crate) struct Deployment {
     pub(crate) flags: Vec<String>,
 }
 
-/// Numbers of processes in a control plane as production has it, with mutual TLS between them. None is 0.
+/// Numbers of processes in a control plane as production has it, with mutual TLS between them.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Shape {
     pub(crate) apiservers: usize,
@@ -96,6 +96,10 @@ pub(crate) struct ControlPlane {
     directory: TempDir,
     /// One for each API server.
     addresses: Vec<SocketAddr>,
+    /// The flags of the API servers that depend on the storage and the shape.
+    shape_flags: Vec<String>,
+    /// Members trust it, beside the self-signed certificate.
+    client_authority: Authority,
     admin_token: String,
     /// Self-signed, with kubeadm's key type.
     pub(crate) credentials: Credentials,
@@ -120,27 +124,57 @@ impl ControlPlane {
             apiservers: Vec::new(),
             members: Vec::new(),
             directory: tempfile::Builder::new().prefix("pintle-bench-").permissions(private).tempdir()?,
-            addresses: (0..apiservers).map(|_| free_address()).collect::<io::Result<_>>()?,
+            addresses: Vec::new(),
+            shape_flags: Vec::new(),
+            client_authority: Authority::generate(),
             admin_token: format!("{:032x}", rand::random::<u128>()),
             credentials: Subject::hosts(&["127.0.0.1"]).self_signed_rsa(),
         };
         plane.write_files()?;
 
-        let shape_flags = plane.start_storage(deployment, storage_flags)?;
+        plane.shape_flags = plane.start_storage(deployment, storage_flags)?;
 
         // One after the other, so that only the first one creates the default objects.
         for number in 0..apiservers {
-            let name = format!("apiserver-{number}");
-            let mut command = deployment.apiserver.command(&["apiserver"], &deployment.wrapper)?;
-            command.args(apiserver::address_flags(plane.addresses[number]));
-            command.args(APISERVER_FLAGS).args(&shape_flags);
-            command.args(deployment.flags.iter().map(|flag| flag.replace("$name", &name)));
-
-            let process = plane.spawn(&name, command)?;
-            plane.apiservers.push(process);
-            plane.wait_until_ready(number).await?;
+            plane.add_apiserver(&format!("apiserver-{number}"), deployment).await?;
         }
         Ok(plane)
+    }
+
+    /// Starts another API server, and waits until it is ready.
+    pub(crate) async fn add_apiserver(&mut self, name: &str, deployment: &Deployment) -> Result<(), Failure> {
+        let address = free_address()?;
+        if self.addresses.is_empty() {
+            let user = User::Token(&self.admin_token);
+            fs::write(self.kubeconfig(), apiserver::kubeconfig(address, Path::new("server.crt"), user))?;
+        }
+
+        let mut command = deployment.apiserver.command(&["apiserver"], &deployment.wrapper)?;
+        command.args(apiserver::address_flags(address)).args(APISERVER_FLAGS).args(&self.shape_flags);
+        command.args(deployment.flags.iter().map(|flag| flag.replace("$name", name)));
+
+        self.apiservers.push(self.spawn(name, command)?);
+        self.addresses.push(address);
+        self.wait_until_ready(address).await
+    }
+
+    /// Writes `USER.crt` and `USER.key` for a client of the members.
+    pub(crate) fn issue_certificate(&self, user: &str) {
+        self.client_authority.issue(Subject::default().common_name(user)).write(self.directory.path(), user);
+    }
+
+    /// Runs `pintle ctl` on the first storage cluster, with the certificate that was issued for `root`.
+    pub(crate) async fn ctl(&self, pintle: &Program, words: &str) -> Result<(), Failure> {
+        let urls = self.shape_flags.iter().find_map(|flag| flag.strip_prefix("--etcd-servers="));
+        let mut command =
+            pintle.command(&["ctl", "--cacert=server.crt", "--cert=root.crt", "--key=root.key"], "")?;
+        command.arg("--endpoints").args(urls).args(words.split(' ')).current_dir(self.directory.path());
+
+        let output = tokio::process::Command::from(command).kill_on_drop(true).output().await?;
+        if output.status.success() {
+            return Ok(());
+        }
+        Err(Failure::Server(format!("ctl {words}: {}", String::from_utf8_lossy(&output.stderr).trim_end())))
     }
 
     /// Returns the flags of the API servers that depend on the storage and the shape.
@@ -250,10 +284,10 @@ impl ControlPlane {
     }
 
     fn write_files(&self) -> io::Result<()> {
-        let user = User::Token(&self.admin_token);
-        let kubeconfig = apiserver::kubeconfig(self.addresses[0], Path::new("server.crt"), user);
-
-        fs::write(self.kubeconfig(), kubeconfig)?;
+        fs::write(
+            self.path("clients.crt"),
+            self.credentials.certificate.clone() + &self.client_authority.pem(),
+        )?;
         fs::write(self.path("tokens.csv"), apiserver::admin_token_file(&self.admin_token))?;
         fs::write(self.path("audit-policy.yaml"), AUDIT_POLICY)?;
         fs::write(self.path("server.crt"), &self.credentials.certificate)?;
@@ -265,8 +299,8 @@ impl ControlPlane {
         Process::spawn(command, Log::named(name, self.directory.path()))
     }
 
-    async fn wait_until_ready(&mut self, number: usize) -> Result<(), Failure> {
-        let endpoint = self.admin_endpoint()?.with_server(&url(self.addresses[number]))?;
+    async fn wait_until_ready(&mut self, address: SocketAddr) -> Result<(), Failure> {
+        let endpoint = self.admin_endpoint()?.with_server(&url(address))?;
         let readyz = Call::get("/readyz");
         let probe = async || Client::connect(&endpoint).await?.discard(&readyz).await;
 

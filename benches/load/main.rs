@@ -40,7 +40,7 @@ use api_bench::ApiBenchArgs;
 use args::{EndpointArgs, endpoint};
 use clap::{Parser, Subcommand};
 use cluster::ClusterArgs;
-use compare::{BareServer, CompareArgs};
+use compare::{BareServer, CapacityArgs, CompareArgs, TenantsArgs};
 use crds::Crds;
 use failure::Failure;
 use fanout::{Fanout, Idle};
@@ -115,6 +115,10 @@ enum Work {
     Soak(SoakArgs),
     /// Start several API servers, and compare the costs of the same requests
     Compare(CompareArgs),
+    /// Start control planes, and find the largest cluster that each carries through the kill of an API server
+    Capacity(CapacityArgs),
+    /// Start many API servers on one storage, measure the cost of each, and let one flood the storage
+    Tenants(TenantsArgs),
     /// One of the processes with which `compare` measures its limit
     #[command(hide = true)]
     BareServer(BareServer),
@@ -155,10 +159,9 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::Crds(crds) => crds::run(crds, &endpoint(&args.endpoint).await?, pids).await?,
         Work::Cluster(cluster) => cluster::run(cluster, &[endpoint(&args.endpoint).await?], pids).await?,
         Work::Soak(soak) => return soak::run(soak, &args.endpoint, &args.report).await,
-        Work::Compare(compare) => {
-            until_interrupted(compare::run(compare, &args.endpoint, &args.report)).await?;
-            return Ok(ExitCode::SUCCESS);
-        }
+        Work::Compare(compare) => return run_comparison(compare::run(compare, &args.report), args).await,
+        Work::Capacity(capacity) => return run_comparison(capacity.run(&args.report), args).await,
+        Work::Tenants(tenants) => return run_comparison(tenants.run(&args.report), args).await,
         Work::BareServer(server) => {
             server.serve()?;
             return Ok(ExitCode::SUCCESS);
@@ -178,6 +181,15 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
 
 async fn repeat(verb: Verb, requests: &Requests, args: &LoadArgs) -> Result<Measured, Failure> {
     requests::run(verb, requests, &endpoint(&args.endpoint).await?, &args.report.pids).await
+}
+
+async fn run_comparison(
+    comparison: impl Future<Output = Result<(), Failure>>,
+    args: &LoadArgs,
+) -> Result<ExitCode, Failure> {
+    compare::reject_flags_of_other_commands(&args.endpoint, &args.report)?;
+    until_interrupted(comparison).await?;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Runs a benchmark that starts its own servers, and only prints a table.

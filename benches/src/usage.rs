@@ -44,6 +44,15 @@ pub fn memory(pid: u32) -> io::Result<Memory> {
     Ok(Memory { resident: bytes("VmRSS:"), peak: bytes("VmHWM:"), anonymous: bytes("RssAnon:") })
 }
 
+/// Memory of the machine that new processes can use, in bytes.
+///
+/// # Errors
+/// If the kernel does not report it.
+pub fn available_memory() -> io::Result<u64> {
+    let kibibytes = number_after("MemAvailable:", &fs::read_to_string("/proc/meminfo")?);
+    Ok(kibibytes.ok_or_else(|| io::Error::other("can't parse /proc/meminfo"))? * 1024)
+}
+
 /// Bytes that a process has caused to be written to disks.
 ///
 /// # Errors

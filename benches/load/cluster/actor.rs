@@ -1,7 +1,7 @@
 //! A client with the identity of a component of Kubernetes, on a connection of its own.
 
 use super::objectives::{Recorder, Scope};
-use crate::client::Client;
+use crate::client::{Client, Response};
 use crate::failure::Failure;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -10,6 +10,7 @@ use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 /// Name under which attempts are recorded that were rejected and then retried.
@@ -19,6 +20,9 @@ pub(crate) const RETRIED: &str = "rejected, then retried";
 /// See upstream: exponentialbackoff.initialDurationBeforeRetry
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(500);
 const LAST_RETRY_DELAY: Duration = Duration::from_secs(4);
+/// client-go's number of retries, and the shortest wait that a server asks for.
+const THROTTLED_RETRIES: usize = 10;
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Role {
@@ -32,19 +36,45 @@ pub(super) enum Role {
 
 pub(super) struct Actor {
     pub(super) role: Role,
-    client: Client,
+    client: Mutex<Client>,
+    /// The server to which a load balancer would send its next connection.
+    fallback: ApiEndpoint,
     pub(super) recorder: Arc<Recorder>,
 }
 
 impl Actor {
     pub(super) async fn connect(
         endpoint: &ApiEndpoint,
+        fallback: &ApiEndpoint,
         role: Role,
         recorder: &Arc<Recorder>,
     ) -> Result<Actor, Failure> {
         let headers = role.headers().map_err(http::Error::from)?;
         let client = Client::connect(endpoint).await?.with_headers(headers);
-        Ok(Actor { role, client, recorder: Arc::clone(recorder) })
+        Ok(Actor {
+            role,
+            client: Mutex::new(client),
+            fallback: fallback.clone(),
+            recorder: Arc::clone(recorder),
+        })
+    }
+
+    async fn client(&self) -> Result<Client, Failure> {
+        let mut client = self.client.lock().await;
+        client.reconnect_if_closed(&self.fallback).await?;
+        Ok(client.share())
+    }
+
+    /// Repeats a request after 429, so that the waits are part of its latency.
+    async fn request(&self, call: &Call) -> Result<Response, Failure> {
+        for _ in 0..THROTTLED_RETRIES {
+            let response = self.client().await?.request(call).await?;
+            if response.status != StatusCode::TOO_MANY_REQUESTS {
+                return Ok(response);
+            }
+            sleep(RETRY_AFTER).await;
+        }
+        self.client().await?.request(call).await
     }
 
     /// Sends a request for a single object that must succeed, and records its latency under `name`.
@@ -63,7 +93,7 @@ impl Actor {
         let mut delay = FIRST_RETRY_DELAY;
         loop {
             let start = Instant::now();
-            let response = self.client.share().request(call).await?;
+            let response = self.request(call).await?;
             if response.status.is_success() {
                 self.recorder.record(name, Scope::Object, start.elapsed(), response.body.len());
                 return Ok(response.body);
@@ -80,12 +110,12 @@ impl Actor {
 
     /// Sends a request that must succeed, and records nothing.
     pub(super) async fn send_unrecorded(&self, call: &Call) -> Result<Bytes, Failure> {
-        self.client.share().must(call).await
+        self.client().await?.must(call).await
     }
 
     /// Opens a watch.
     pub(super) async fn open(&self, call: &Call) -> Result<Incoming, Failure> {
-        self.client.share().must_open(call).await
+        self.client().await?.must_open(call).await
     }
 }
 

@@ -3,6 +3,8 @@
 use crate::args::{at_least_one, positive};
 use clap::Args;
 
+const NAMESPACES_PER_NODE: usize = 3;
+
 #[derive(Args, Clone, Debug)]
 #[command(
     after_help = "The user must be allowed to impersonate others. The server needs --authorization-mode=Node,RBAC, \
@@ -22,7 +24,7 @@ pub(crate) struct ClusterArgs {
     pub(super) pods_per_node: usize,
     /// Number of namespaces in which a node has Pods; its kubelet watches two ConfigMaps in each. At most one for 100
     /// nodes
-    #[arg(long, default_value_t = 3, value_parser = at_least_one())]
+    #[arg(long, default_value_t = NAMESPACES_PER_NODE, value_parser = at_least_one())]
     pub(super) namespaces_per_node: usize,
     /// Number of new Pods per second, each of which replaces an old one; default: one for 50 nodes
     #[arg(long, value_name = "RATE", value_parser = positive)]
@@ -33,6 +35,17 @@ pub(crate) struct ClusterArgs {
 }
 
 impl ClusterArgs {
+    /// With the defaults of the other flags.
+    pub(crate) fn new(nodes: usize, pods_per_node: usize, seconds: u32) -> ClusterArgs {
+        ClusterArgs {
+            nodes,
+            pods_per_node,
+            namespaces_per_node: NAMESPACES_PER_NODE,
+            pod_rate: None,
+            seconds,
+        }
+    }
+
     pub(crate) fn describe(&self) -> String {
         let ClusterArgs { nodes, pods_per_node, .. } = self;
         format!("{nodes} nodes with {pods_per_node} Pods each, {} new Pods per second", self.pod_rate())

@@ -16,6 +16,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+pub(super) const GET_LEASE: &str = "get a Lease";
 /// The defaults of a kubelet.
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
 const STATUS_INTERVAL: Duration = Duration::from_secs(300);
@@ -95,7 +96,7 @@ impl Kubelet {
         let path = format!("{LEASES}/{}", self.node);
         let lease = match latest.take() {
             Some(lease) => lease,
-            None => self.fetch("get a Lease", &Protobuf.get(&path)).await?,
+            None => self.fetch(GET_LEASE, &Protobuf.get(&path)).await?,
         };
 
         let update = Protobuf.update(path, &manifests::renewed(lease, turn))?;

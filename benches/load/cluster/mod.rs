@@ -11,11 +11,13 @@ mod layout;
 mod metadata;
 mod objectives;
 mod setup;
+mod trial;
 mod watch;
 
 pub(crate) use actor::RETRIED;
 pub(crate) use args::ClusterArgs;
 pub(crate) use kubelet::LEASES;
+pub(crate) use trial::Trial;
 
 use crate::client::Client;
 use crate::control_plane::raise_open_files_limit;
@@ -28,7 +30,7 @@ use crate::progress::{bar, for_each};
 use actor::{Actor, Role};
 use kubelet::Kubelet;
 use layout::Layout;
-use objectives::{Recorder, Scope};
+use objectives::{OWN_DELAY, Recorder, Scope};
 use parking_lot::Mutex;
 use pintle_benches::usage;
 use pintle_transport::ApiEndpoint;
@@ -109,7 +111,7 @@ pub(crate) async fn run(
     Ok(measured)
 }
 
-fn reserve_files(nodes: usize) -> Result<(), Failure> {
+pub(crate) fn reserve_files(nodes: usize) -> Result<(), Failure> {
     raise_open_files_limit()?;
 
     let needed = nodes.saturating_add(OTHER_FILES) as u64;
@@ -130,13 +132,15 @@ impl Cluster {
     ) -> Result<(Arc<Cluster>, JoinSet<()>), Failure> {
         let recorder = Arc::new(Recorder::new());
         let arrivals = Arc::new(Arrivals::default());
-        let mut operator = Client::connect(&endpoints[0]).await?;
+        // A trial kills the first server.
+        let fallback = &endpoints[endpoints.len() - 1];
+        let mut operator = Client::connect(fallback).await?;
         let since = fanout::revision(&mut operator, Kind::Pod).await?;
 
         let tasks = Mutex::new(JoinSet::new());
         let connect = async |number: usize, role, targets: Vec<Target>| {
             let endpoint = &endpoints[number % endpoints.len()];
-            let actor = Arc::new(Actor::connect(endpoint, role, &recorder).await?);
+            let actor = Arc::new(Actor::connect(endpoint, fallback, role, &recorder).await?);
             for target in targets {
                 let actor = Arc::clone(&actor);
                 let watch = Watch { actor, target, version: since.clone(), arrivals: Arc::clone(&arrivals) };
@@ -178,7 +182,7 @@ impl Cluster {
             let due = start + Duration::from_secs_f64(number as f64 / rate);
             sleep_until(due).await;
             // While this program is busy or waits for a core, all latencies grow by as much.
-            self.recorder.record("delay of this program", Scope::Other, due.elapsed(), 0);
+            self.recorder.record(OWN_DELAY, Scope::Other, due.elapsed(), 0);
 
             replacements.spawn(churn::replace_pod(Arc::clone(self), number));
             // A finished task keeps its memory until it is joined.

@@ -6,6 +6,13 @@ use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tokio::sync::watch;
+
+/// Name of the time from the error of a watch until it has listed and is open again.
+pub(super) const RECOVERY: &str = "recovery of a watch";
+/// Names of the times by which the load generator is late.
+pub(super) const OWN_DELAY: &str = "delay of this program";
+pub(super) const OWN_LIST_DELAY: &str = "delay of this program's lists";
 
 /// What a latency is of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,6 +30,10 @@ pub(super) enum Scope {
 pub(super) struct Recorder {
     /// The requests for single objects, and all failures.
     pub(super) meter: Meter,
+    /// Number of watches that are not open at the moment.
+    pub(super) closed_watches: watch::Sender<usize>,
+    /// The first failure of a request, other than the loss of its connection.
+    first_error: Mutex<Option<String>>,
     /// In microseconds.
     latencies: Mutex<BTreeMap<(Scope, &'static str), Histogram<u64>>>,
 }
@@ -40,7 +51,12 @@ impl Scope {
 
 impl Recorder {
     pub(super) fn new() -> Recorder {
-        Recorder { meter: Meter::new(), latencies: Mutex::default() }
+        Recorder {
+            meter: Meter::new(),
+            closed_watches: watch::Sender::new(0),
+            first_error: Mutex::default(),
+            latencies: Mutex::default(),
+        }
     }
 
     pub(super) fn record(&self, name: &'static str, scope: Scope, latency: Duration, bytes: usize) {
@@ -62,7 +78,28 @@ impl Recorder {
     pub(super) fn note<T>(&self, result: Result<T, Failure>) {
         if let Err(error) = result {
             self.meter.failed(error.to_string());
+            if !matches!(error, Failure::Call(_)) {
+                self.first_error.lock().get_or_insert_with(|| error.to_string());
+            }
         }
+    }
+
+    /// The highest 99th percentile of the selected kinds of requests.
+    pub(super) fn worst_p99(&self, is_selected: impl Fn(Scope, &str) -> bool) -> Duration {
+        let latencies = self.latencies.lock();
+        let selected =
+            latencies.iter().filter(|((scope, name), _)| is_selected(*scope, name) && !is_rare(name));
+        selected.map(|(_, histogram)| p99(histogram)).max().unwrap_or_default()
+    }
+
+    /// Describes an objective that was missed, or else a request that has failed.
+    pub(super) fn miss(&self) -> Option<String> {
+        let too_slow = self.latencies.lock().iter().find_map(|((scope, name), histogram)| {
+            let (p99, objective) = (p99(histogram), scope.objective()?);
+            (p99 > objective && !is_rare(name))
+                .then(|| format!("{name}: p99 is {p99:.1?}, above {objective:?}"))
+        });
+        too_slow.or_else(|| self.first_error.lock().clone())
     }
 
     /// Adds a line for each kind of request.
@@ -88,4 +125,13 @@ impl Recorder {
             measured.facts.push((name, line));
         }
     }
+}
+
+/// These requests only follow a failure. They are so few that a single one would decide a trial.
+fn is_rare(name: &str) -> bool {
+    name == super::RETRIED || name == super::kubelet::GET_LEASE
+}
+
+fn p99(histogram: &Histogram<u64>) -> Duration {
+    Duration::from_micros(histogram.value_at_quantile(0.99))
 }

@@ -1,11 +1,12 @@
 //! The watch of an informer: it has a random timeout, and then resumes from its last event or bookmark. After an
-//! error event it lists again.
+//! error event, such as 410, it backs off and lists again. It does the same after the loss of its connection. That is the
+//! worst case: client-go first tries to resume, which fails if the other server has just started.
 //!
 //! Upstream: cache.Reflector.watch
 
 use super::actor::{Actor, Role};
 use super::metadata::{is_expiry, read_list, version_of_event};
-use super::objectives::Scope;
+use super::objectives::{OWN_LIST_DELAY, RECOVERY, Scope};
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
@@ -13,6 +14,7 @@ use crate::retry::retry;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use parking_lot::Mutex;
+use pintle_soak::Call;
 use rand::random_range;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,8 +25,15 @@ use tokio::time::{Instant, sleep};
 /// Minimum timeouts; the maximum is twice as long.
 const INFORMER_SECONDS: u64 = 5 * 60;
 const CONFIG_MAP_SECONDS: u64 = 30 * 60;
-/// Pause after a watch that the server has ended early, and after a failed request.
-const BACKOFF: Duration = Duration::from_secs(1);
+/// The pause after a failure doubles between these bounds, and jitter adds up to as much again.
+const BACKOFF_MIN: Duration = Duration::from_millis(800);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// Time without a failure after which the pause is the shortest again.
+const BACKOFF_RESET: Duration = Duration::from_secs(120);
+
+/// Kubelets begin their lists one by one, and don't wait for each other's responses. Thousands at the same instant
+/// would delay the other actors within this program, which separate machines don't.
+static LIST_TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// What an actor watches.
 #[derive(Clone, Debug)]
@@ -65,22 +74,38 @@ impl Watch {
 
     /// Runs until it is dropped: writers wait for its events.
     async fn run(mut self, mut stream: Stream) {
+        let recorder = Arc::clone(&self.actor.recorder);
+        let mut backoff = BACKOFF_MIN;
+        let mut last_failure = Instant::now();
+
         loop {
             let error = self.read(&mut stream.body).await;
-            let is_early = Instant::now() < stream.deadline;
-            if let Some(failure) = error.or(is_early.then_some("watches that ended early")) {
-                self.actor.recorder.meter.failed(failure);
-                sleep(BACKOFF).await;
+            let ended = Instant::now();
+            let is_early = ended < stream.deadline;
+            let mut failure = error.or(is_early.then_some("watches that ended early")).map(str::to_owned);
+            if ended > last_failure + BACKOFF_RESET {
+                backoff = BACKOFF_MIN;
             }
 
+            recorder.closed_watches.send_modify(|count| *count += 1);
             stream = loop {
+                if let Some(failure) = failure {
+                    recorder.meter.failed(failure);
+                    last_failure = Instant::now();
+                    sleep(backoff.mul_f64(random_range(1.0..2.0))).await;
+                    backoff = BACKOFF_MAX.min(2 * backoff);
+                }
+
                 // The future of a request is large, and would otherwise be part of each watch all the time.
                 match Box::pin(self.resume(error.is_some())).await {
                     Ok(stream) => break stream,
-                    Err(failure) => self.actor.recorder.meter.failed(failure.to_string()),
+                    Err(error) => failure = Some(error.to_string()),
                 }
-                sleep(BACKOFF).await;
             };
+            recorder.closed_watches.send_modify(|count| *count -= 1);
+            if error.is_some() {
+                recorder.record(RECOVERY, Scope::List, ended.elapsed(), 0);
+            }
         }
     }
 
@@ -97,9 +122,18 @@ impl Watch {
 
     /// The items stand in for the events that were missed.
     async fn list(&mut self) -> Result<(), Failure> {
-        let (Target::Informer(path) | Target::ConfigMap(path)) = &self.target;
+        // The start of a Pod waits for the list of Pods, and must not depend on this program's queue.
+        let lists_pods = matches!(&self.target, Target::Informer(path) if path.starts_with("/api/v1/pods"));
+        if matches!(self.actor.role, Role::Kubelet(_)) && !lists_pods {
+            let due = Instant::now();
+            let _turn = LIST_TURN.lock().await;
+            tokio::task::yield_now().await;
+            self.actor.recorder.record(OWN_LIST_DELAY, Scope::Other, due.elapsed(), 0);
+        }
+
         let start = Instant::now();
-        let response = self.actor.send_unrecorded(&Protobuf.get(path.clone())).await?;
+        // As for an informer, the watch cache may serve the list without asking storage.
+        let response = self.actor.send_unrecorded(&self.call("resourceVersion=0")).await?;
         self.actor.recorder.record("list again for a watch", Scope::List, start.elapsed(), 0);
 
         let version = read_list(&response, |item| self.announce(item));
@@ -108,21 +142,26 @@ impl Watch {
         Ok(())
     }
 
-    async fn open(&self, seconds: u64) -> Result<Stream, Failure> {
+    fn call(&self, query: &str) -> Call {
         let (Target::Informer(path) | Target::ConfigMap(path)) = &self.target;
         let separator = if path.contains('?') { '&' } else { '?' };
+        Protobuf.get(format!("{path}{separator}{query}"))
+    }
+
+    async fn open(&self, seconds: u64) -> Result<Stream, Failure> {
         let query =
             format!("allowWatchBookmarks=true&resourceVersion={}&timeoutSeconds={seconds}", self.version);
-        let call = Protobuf.get(format!("{path}{separator}{query}&watch=true"));
+        let call = self.call(&format!("{query}&watch=true"));
 
         let deadline = Instant::now() + Duration::from_secs(seconds);
         Ok(Stream { body: self.actor.open(&call).await?, deadline })
     }
 
-    /// Reads until the end, or until an error event. Returns the name under which that is counted.
+    /// Reads until the end, or until an error. Returns the name under which that is counted.
     async fn read(&mut self, body: &mut Incoming) -> Option<&'static str> {
         let mut events = Frames::new(Protobuf);
-        while let Some(Ok(frame)) = body.frame().await {
+        while let Some(frame) = body.frame().await {
+            let Ok(frame) = frame else { return Some("watches that lost their connection") };
             let Ok(data) = frame.into_data() else { continue };
 
             let mut error = None;

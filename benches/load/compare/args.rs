@@ -3,7 +3,7 @@
 use super::rows::Row;
 use crate::args::{at_least_one, positive};
 use crate::cluster::ClusterArgs;
-use crate::control_plane::{Program, Shape};
+use crate::control_plane::{Deployment, Program, Shape};
 use crate::failure::Failure;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
@@ -62,13 +62,16 @@ pub(crate) struct CompareArgs {
     /// Number of Pods for gets and lists
     #[arg(long, default_value_t = 5000, value_parser = at_least_one())]
     pub(super) pods: usize,
-    /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes. openraft's
-    /// main task and the memory monitor are left out
+    /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes
     #[arg(long, conflicts_with_all = ["members", "rate"])]
     pub(super) instructions: bool,
-    /// Fail if the last server needs a quarter more instructions than this file lists
+    /// Fail if the last server needs 5 % more instructions than this file lists, or 15 % for a list. Only the functions
+    /// that serve a request count then, which needs a debug build of Pintle
     #[arg(long, value_name = "FILE", requires = "instructions")]
     pub(super) baseline: Option<PathBuf>,
+    /// Write the counts to the baseline instead of checking them
+    #[arg(long, requires = "baseline")]
+    pub(super) record: bool,
     /// Write a chart of the ratios between the first and the last server
     #[arg(long, value_name = "FILE.svg")]
     pub(super) chart: Option<PathBuf>,
@@ -87,7 +90,7 @@ pub(super) struct Contender {
 
 /// Reason why an argument names no server.
 #[derive(Debug, PartialEq, thiserror::Error)]
-enum ContenderError {
+pub(super) enum ContenderError {
     #[error("expected [LABEL=]APISERVER[,STORAGE]")]
     Syntax,
     #[error("kube-apiserver needs a storage, as in kube-apiserver,etcd")]
@@ -174,7 +177,19 @@ fn one_or_two() -> RangedU64ValueParser<usize> {
 }
 
 impl Contender {
-    fn parse(text: &str) -> Result<Contender, ContenderError> {
+    /// Its API servers write an audit log, and get these further flags.
+    pub(super) fn deployment(&self, shape: Option<Shape>, flags: &[&str]) -> Deployment {
+        let audit = ["--audit-policy-file=audit-policy.yaml", "--audit-log-path=$name.audit.log"];
+        Deployment {
+            apiserver: self.apiserver.clone(),
+            storage: self.storage.clone(),
+            shape,
+            wrapper: String::new(),
+            flags: audit.iter().chain(flags).map(|flag| (*flag).to_owned()).collect(),
+        }
+    }
+
+    pub(super) fn parse(text: &str) -> Result<Contender, ContenderError> {
         let (label, paths) = text.split_once('=').unwrap_or(("", text));
         let paths: Vec<&str> = paths.split(',').collect();
         if paths.len() > 2 || paths.contains(&"") {

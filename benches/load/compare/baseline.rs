@@ -2,12 +2,16 @@
 
 use super::results::Results;
 use crate::failure::Failure;
+use crate::report::write;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// On a slower machine, more ticks of timers fall on each request. Processors and settings of the compiler differ, too.
-const TOLERANCE: f64 = 1.25;
+const TOLERANCE: f64 = 1.05;
+/// The count of a list varies by 5 % between runs.
+const LIST_TOLERANCE: f64 = 1.15;
+const HEADER: &str = "# Instructions per operation of a debug build on x86-64, with CARGO_INCREMENTAL=0.\n\
+    # `cargo verify` fails at 5 % more, or 15 % for a list. `cargo xtask instructions --record` writes this file.\n";
 
 /// Instructions by the name of a row.
 #[derive(Debug)]
@@ -30,13 +34,23 @@ impl Baseline {
         Ok(Baseline(counts))
     }
 
+    /// Writes the counts of the last server.
+    pub(super) fn record(path: &Path, results: &Results) -> Result<(), Failure> {
+        let mut text = HEADER.to_owned();
+        for line in &results.lines {
+            text += &format!("{} {:.0}\n", line.name, line.values[line.values.len() - 1]);
+        }
+        write(path, text.as_bytes())
+    }
+
     /// Fails if the last server exceeds a count, or a row has none.
     pub(super) fn check(&self, results: &Results) -> Result<(), Failure> {
         let mut faults = Vec::new();
         for line in &results.lines {
             let measured = line.values[line.values.len() - 1];
+            let tolerance = if line.name.starts_with("list-") { LIST_TOLERANCE } else { TOLERANCE };
             match self.0.get(&line.name) {
-                Some(recorded) if measured <= recorded * TOLERANCE => {}
+                Some(recorded) if measured <= recorded * tolerance => {}
                 Some(recorded) => {
                     faults.push(format!("{}: {measured:.0} instructions, not {recorded}", line.name))
                 }
@@ -48,7 +62,7 @@ impl Baseline {
             return Ok(());
         }
         Err(Failure::Wrong(format!(
-            "{}\nhelp: find the new work with a profile; if it is necessary, change the baseline",
+            "{}\nhelp: find the new work with a profile; if it is necessary, run `cargo xtask instructions --record`",
             faults.join("\n")
         )))
     }
@@ -68,12 +82,12 @@ mod tests {
     }
 
     #[test]
-    fn rows_may_exceed_their_baseline_by_a_quarter() {
-        assert_eq!(check("# comment\nget-pod 24\nlist-json 500\nevents 1\n"), Ok(()));
+    fn rows_may_exceed_their_baseline_by_five_percent() {
+        assert_eq!(check("# comment\nget-pod 29\nlist-json 500\nevents 1\n"), Ok(()));
 
-        let error = check("get-pod 23\nlist-json 500\n").unwrap_err();
+        let error = check("get-pod 28\nlist-json 500\n").unwrap_err();
         assert!(
-            error.starts_with("get-pod: 30 instructions, not 23\nevents: 0 instructions, and no baseline")
+            error.starts_with("get-pod: 30 instructions, not 28\nevents: 0 instructions, and no baseline")
         );
         assert!(check("get-pod many").unwrap_err().contains("expected a row and a number"));
     }

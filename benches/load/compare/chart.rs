@@ -1,7 +1,8 @@
-//! A bar chart of the ratios between the first and the last server, as SVG. It has a background of its own, so it is
+//! Bar charts of the costs and of the largest clusters, as SVG. Each has a background of its own, so it is
 //! readable even where the theme of a page differs from that of the browser.
 
 use super::results::{Line, Results, number};
+use crate::cluster::Trial;
 use crate::plot::escaped;
 
 const WIDTH: usize = 800;
@@ -33,19 +34,10 @@ pub(super) fn svg(results: &Results) -> String {
     let top = HEADER_HEIGHT + results.settings.len() * NOTE_HEIGHT;
     let bottom = top + results.lines.len() * ROW_HEIGHT;
     let height = bottom + FOOTER_HEIGHT;
-    let size = format!(r#"width="{WIDTH}" height="{height}""#);
     let scale = BAR_MAX / results.largest_ratio();
 
-    let mut elements = vec![
-        format!(
-            r#"<svg xmlns="http://www.w3.org/2000/svg" {size} viewBox="0 0 {WIDTH} {height}" role="img">"#
-        ),
-        format!("<title>{title}</title><style>{STYLE}</style>"),
-        format!(r#"<rect class="page" {size} rx="6"/>"#),
-        text("title", MARGIN, 30, "start", &title),
-        text("note", MARGIN, 50, "start", subtitle),
-        text("note", WIDTH - MARGIN, top - 10, "end", &format!("{first} → {last}")),
-    ];
+    let mut elements = header(&title, subtitle, height);
+    elements.push(text("note", WIDTH - MARGIN, top - 10, "end", &format!("{first} → {last}")));
     for (index, setting) in results.settings.iter().enumerate() {
         elements.push(text("note", MARGIN, 72 + index * NOTE_HEIGHT, "start", &escaped(setting)));
     }
@@ -61,6 +53,57 @@ pub(super) fn svg(results: &Results) -> String {
         "</svg>\n".to_owned(),
     ]);
     elements.join("\n")
+}
+
+/// One bar for each server. `largest` has the trial of its largest cluster, and whether that is only a lower bound.
+pub(super) fn capacity_svg(results: &Results, largest: &[(Trial, bool)]) -> String {
+    const TOP: usize = 84;
+    const SERVER_HEIGHT: usize = 80;
+    const LONGEST_BAR: usize = 560;
+
+    let bottom = TOP + largest.len() * SERVER_HEIGHT;
+    let title = "The largest cluster on the same machine";
+    let subtitle =
+        "Within Kubernetes' latency objectives, while an API server is killed and its clients list again.";
+    let mut elements = header(title, subtitle, bottom + (results.settings.len() + 1) * NOTE_HEIGHT);
+
+    let most = largest.iter().map(|(trial, _)| trial.nodes).fold(1, usize::max);
+    for (index, (trial, is_lower_bound)) in largest.iter().enumerate() {
+        let top = TOP + index * SERVER_HEIGHT;
+        let length = trial.nodes * LONGEST_BAR / most;
+        let nodes = format!("{}{} nodes", if *is_lower_bound { "at least " } else { "" }, trial.nodes);
+        let Trial { total, request, .. } = trial;
+        let usage = format!(
+            "{:.2} cores, peak memory {:.0} MB, p99 {} ms",
+            total.cores,
+            total.peak_memory,
+            request.as_millis()
+        );
+        elements.extend([
+            text("ratio", MARGIN, top, "start", &escaped(&results.labels[index])),
+            format!(r#"<rect class="bar" x="{MARGIN}" y="{}" width="{length}" height="26"/>"#, top + 8),
+            text("title", MARGIN + length + 8, top + 27, "start", &nodes),
+            text("note", MARGIN, top + 50, "start", &usage),
+        ]);
+    }
+
+    for (index, note) in results.settings.iter().chain([&results.machine.to_string()]).enumerate() {
+        elements.push(text("note", MARGIN, bottom + index * NOTE_HEIGHT, "start", &escaped(note)));
+    }
+    elements.join("\n") + "\n</svg>\n"
+}
+
+fn header(title: &str, subtitle: &str, height: usize) -> Vec<String> {
+    let size = format!(r#"width="{WIDTH}" height="{height}""#);
+    vec![
+        format!(
+            r#"<svg xmlns="http://www.w3.org/2000/svg" {size} viewBox="0 0 {WIDTH} {height}" role="img">"#
+        ),
+        format!("<title>{title}</title><style>{STYLE}</style>"),
+        format!(r#"<rect class="page" {size} rx="6"/>"#),
+        text("title", MARGIN, 30, "start", title),
+        text("note", MARGIN, 50, "start", subtitle),
+    ]
 }
 
 /// `scale` is the length of a bar with the ratio 1.

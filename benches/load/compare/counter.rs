@@ -5,29 +5,48 @@ use super::rows::Access;
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
 use crate::measure::{cpu_since, cpu_times};
+use std::collections::HashMap;
 use std::fs;
 use std::time::Duration;
 use tokio::process::Command;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 /// Time for work that follows the last response. Pintle writes its state database half a second later.
 const SETTLE: Duration = Duration::from_secs(1);
 /// CPU time of the reads of a row at the scale 1, in microseconds. The kernel reports steps of 10 ms.
 const READ_TIME_MIN: f64 = 1e6;
 
-/// Runs an API server under callgrind. Its start is not instrumented, which would take minutes. Each excluded task
-/// has a name for each of rustc's two manglings.
+/// Runs an API server under callgrind. Its start is not instrumented, which would take minutes.
 pub(super) const CALLGRIND_WRAPPER: &str = "valgrind --quiet --tool=callgrind --callgrind-out-file=callgrind \
-    --instr-atstart=no --fair-sched=try \
-    --toggle-collect=openraft::core::raft_core::RaftCore<*>::main::{{closure}} \
-    --toggle-collect=<openraft::core::raft_core::RaftCore<*>>::main::{closure#0} \
-    --toggle-collect=pintle_flowcontrol::memory::monitor::MemoryMonitor::run::{{closure}} \
-    --toggle-collect=<pintle_flowcontrol::memory::monitor::MemoryMonitor>::run::{closure#0} \
-    --collect-atstart=yes";
+    --instr-atstart=no --fair-sched=try --compress-strings=no";
 
-const LAPS: usize = 3;
-/// Long enough that one tick of a timer more or less does not matter.
-const LAP_TIME: Duration = Duration::from_secs(2);
+/// The parts of a request whose instructions count: the beginning of a function's name, the rows that run it, and a
+/// function whose instructions are subtracted. A plain get runs within the second part, so its handler counts twice.
+/// The state machine is missing, because most of its work is a search whose length depends on the neighbours of the key.
+const PARTS: [(&str, Option<Access>, Option<&str>); 6] = [
+    ("pintle_transport::server::connection::serve_connection", None, None),
+    // On a slower machine, the cached token expires after fewer requests.
+    (
+        "pintle_transport::server::http2::requests::handle",
+        None,
+        Some("pintle_auth::authentication::token::cache::with_timeout"),
+    ),
+    // On a slower machine, a list yields more often.
+    (
+        "pintle_handlers::request::read::",
+        Some(Access::Read),
+        Some("pintle_flowcontrol::cpu::slice::spend_budget"),
+    ),
+    ("pintle_handlers::request::write::", Some(Access::Write), None),
+    ("pintle_raftstore::log::writer::WriterState::write_queued", Some(Access::Write), None),
+    ("pintle_watchcache::reflector::Reflector::apply", Some(Access::Write), None),
+];
+/// Name of the count of the whole process.
+const TOTALS: &str = "totals:";
+const LAPS: usize = 6;
+const BATCHES_PER_LAP: u32 = 4;
+/// The first get of each Pod is more expensive than later ones.
+const WARM_UP_READS: usize = 20;
 
 #[derive(Debug)]
 pub(super) enum Counter {
@@ -75,7 +94,7 @@ impl Cost {
 impl Counter {
     pub(super) async fn start(plane: &ControlPlane, args: &CompareArgs) -> Result<Counter, Failure> {
         if args.instructions {
-            return Ok(Counter::Instructions(Callgrind::start(plane).await?));
+            return Ok(Counter::Instructions(Callgrind::start(plane, args.baseline.is_some()).await?));
         }
         Ok(Counter::CpuTime { read_time_min: READ_TIME_MIN * args.scale })
     }
@@ -90,7 +109,7 @@ impl Counter {
         let read_time_min = match self {
             Counter::CpuTime { read_time_min } => *read_time_min,
             Counter::Instructions(callgrind) => {
-                return Ok(Cost { total: callgrind.measure(plane, batch).await?, ..Cost::default() });
+                return Ok(Cost { total: callgrind.measure(plane, access, batch).await?, ..Cost::default() });
             }
         };
 
@@ -117,48 +136,64 @@ impl Counter {
 
 /// Counts the instructions that requests cost an API server in user mode.
 ///
-/// The main task of openraft and the memory monitor are left out: in a debug build each tick of their timers is
-/// expensive, and a slow machine has more ticks per request. Rare work, such as the renewal of the server's Lease,
-/// falls into only some laps, so the cheapest lap counts.
+/// For a baseline only the [`PARTS`] count, because a slower machine has more background work for each request.
+/// Rare work within a part, such as the write of the server's Lease, falls into only some laps, so the cheapest lap counts.
 #[derive(Debug)]
 pub(super) struct Callgrind {
     /// Callgrind numbers its dumps from 1.
     dumps: usize,
+    counts_parts: bool,
 }
 
 impl Callgrind {
     /// Starts counting.
-    async fn start(plane: &ControlPlane) -> Result<Callgrind, Failure> {
+    async fn start(plane: &ControlPlane, counts_parts: bool) -> Result<Callgrind, Failure> {
         command(plane, &["instrumentation", "on"]).await?;
-        Ok(Callgrind { dumps: 0 })
+        Ok(Callgrind { dumps: 0, counts_parts })
     }
 
-    /// Returns the instructions of one batch. The laps follow each other without a pause, so each one takes over as
-    /// much deferred work as it leaves.
+    /// Returns the instructions of one batch.
     async fn measure(
         &mut self,
         plane: &ControlPlane,
+        access: Access,
         mut batch: impl AsyncFnMut() -> Result<(), Failure>,
     ) -> Result<f64, Failure> {
+        if access == Access::Read {
+            for _ in 0..WARM_UP_READS {
+                batch().await?;
+            }
+        }
         self.lap(plane).await?;
 
-        let mut cheapest = f64::INFINITY;
+        let mut laps = Vec::new();
         for _ in 0..LAPS {
-            let end = Instant::now() + LAP_TIME;
-            let mut batches = 0;
-            while batches == 0 || Instant::now() < end {
+            for _ in 0..BATCHES_PER_LAP {
                 batch().await?;
-                batches += 1;
             }
-
-            let instructions = self.lap(plane).await?;
-            cheapest = cheapest.min(instructions / f64::from(batches));
+            laps.push(self.lap(plane).await?);
         }
-        Ok(cheapest)
+
+        let parts: &[_] = if self.counts_parts { &PARTS } else { &[(TOTALS, None, None)] };
+        let mut total = 0;
+        for (part, _, excluded) in parts.iter().filter(|(_, rows, _)| rows.is_none_or(|rows| rows == access))
+        {
+            let count = |lap: &HashMap<String, u64>| {
+                let excluded = excluded.and_then(|prefix| outermost(lap, prefix)).unwrap_or(0);
+                Some(outermost(lap, part)?.saturating_sub(excluded))
+            };
+            total += laps.iter().filter_map(count).min().ok_or_else(|| {
+                Failure::Wrong(format!(
+                    "{part} has not run\nhelp: use a debug build of Pintle, or update {}",
+                    file!()
+                ))
+            })?;
+        }
+        Ok(total as f64 / f64::from(BATCHES_PER_LAP))
     }
 
-    /// Returns the instructions since the last call.
-    async fn lap(&mut self, plane: &ControlPlane) -> Result<f64, Failure> {
+    /// Returns the instructions of each of Pintle's functions since the last call, with all that it has called.
+    async fn lap(&mut self, plane: &ControlPlane) -> Result<HashMap<String, u64>, Failure> {
         command(plane, &["dump"]).await?;
         self.dumps += 1;
 
@@ -166,11 +201,27 @@ impl Callgrind {
         let dump = fs::read_to_string(&path)?;
         fs::remove_file(&path)?;
 
-        match dump.lines().rev().find_map(|line| line.strip_prefix("totals:")?.trim().parse().ok()) {
-            Some(instructions) => Ok(instructions),
-            None => Err(Failure::File { path, why: "no line with totals".to_owned() }),
+        let mut functions = HashMap::new();
+        let totals =
+            dump.lines().rev().find_map(|line| line.strip_prefix(TOTALS)?.trim().parse::<u64>().ok());
+        functions.extend(totals.map(|count| (TOTALS.to_owned(), count)));
+        for block in dump.split("\nfn=").filter(|block| block.trim_start_matches('<').starts_with("pintle_"))
+        {
+            let (name, lines) = block.split_once('\n').unwrap_or_default();
+            // A line with a position and a count is the function's own work, or a call. Others begin with a word.
+            let costs = lines.lines().filter(|line| !line.starts_with(char::is_alphabetic));
+            let count: u64 = costs.filter_map(|line| line.split_once(' ')?.1.parse::<u64>().ok()).sum();
+            // rustc's two manglings differ in these brackets.
+            *functions.entry(name.replace(['<', '>'], "")).or_default() += count;
         }
+        Ok(functions)
     }
+}
+
+/// The highest count of the functions with this prefix. A name with `'` sums up recursive calls, which overlap.
+fn outermost(functions: &HashMap<String, u64>, prefix: &str) -> Option<u64> {
+    let matching = functions.iter().filter(|(name, _)| name.starts_with(prefix) && !name.contains('\''));
+    matching.map(|(_, count)| *count).max()
 }
 
 async fn command(plane: &ControlPlane, words: &[&str]) -> Result<(), Failure> {

@@ -1,21 +1,26 @@
 //! `pintle-load compare`: starts several API servers with the settings of production, and gives each the same load.
 //!
 //! The servers take turns within each row, so that a machine whose speed drifts affects all of them alike.
+//! The commands `capacity` and `tenants` name their servers and report their results in the same way.
 
 mod args;
 mod bare_raft;
 mod bare_tls;
 mod baseline;
+mod capacity;
 mod chart;
 mod counter;
 mod fairness;
 mod results;
 mod rows;
 mod server;
+mod tenants;
 mod worker;
 
 pub(crate) use args::CompareArgs;
 pub(crate) use bare_raft::BareServer;
+pub(crate) use capacity::CapacityArgs;
+pub(crate) use tenants::TenantsArgs;
 
 use crate::args::EndpointArgs;
 use crate::failure::Failure;
@@ -23,7 +28,7 @@ use crate::machine::Machine;
 use crate::progress::bar;
 use crate::report::{OutputArgs, write};
 use baseline::Baseline;
-use results::{Line, PER_SECOND, Results};
+use results::{COUNT, Line, PER_SECOND, Results};
 use rows::{Load, Row};
 use server::{Sample, Server};
 use std::time::Duration;
@@ -32,41 +37,37 @@ use tokio::time::sleep;
 /// Time for a server to return the memory of its start, or of the last row.
 const MEMORY_SETTLE: Duration = Duration::from_secs(10);
 
-pub(crate) async fn run(
-    args: &CompareArgs,
-    endpoint: &EndpointArgs,
-    report: &OutputArgs,
-) -> Result<(), Failure> {
-    reject_flags_of_other_commands(endpoint, report)?;
+pub(crate) async fn run(args: &CompareArgs, report: &OutputArgs) -> Result<(), Failure> {
     args.check_rows()?;
     let baseline = args.baseline.as_deref().map(Baseline::read).transpose()?;
 
     let results = compare(args).await?;
 
-    print!("{}", results.table());
-    if let Some(path) = &report.json_file {
-        write(path, &results.json())?;
-    }
+    results.publish(report)?;
     if let Some(path) = &args.chart {
         write(path, chart::svg(&results).as_bytes())?;
     }
 
-    match baseline {
-        Some(baseline) => baseline.check(&results),
+    match baseline.zip(args.baseline.as_ref()) {
+        Some((_, path)) if args.record => Baseline::record(path, &results),
+        Some((baseline, _)) => baseline.check(&results),
         None => Ok(()),
     }
 }
 
-fn reject_flags_of_other_commands(endpoint: &EndpointArgs, report: &OutputArgs) -> Result<(), Failure> {
+pub(crate) fn reject_flags_of_other_commands(
+    endpoint: &EndpointArgs,
+    report: &OutputArgs,
+) -> Result<(), Failure> {
     if endpoint.is_set() {
         return Err(Failure::Wrong(
-            "compare starts its own servers\nhelp: name their programs instead of a kubeconfig or --server"
+            "this command starts its own servers\nhelp: name their programs instead of a kubeconfig or --server"
                 .to_owned(),
         ));
     }
     if !report.pids.is_empty() || report.plot.is_some() || report.allow_errors {
         return Err(Failure::Wrong(
-            "compare does not take --pid, --plot or --allow-errors\nhelp: --chart writes its chart"
+            "this command does not take --pid, --plot or --allow-errors\nhelp: compare and capacity have --chart"
                 .to_owned(),
         ));
     }
@@ -133,15 +134,21 @@ async fn measure_row(
 ) -> Result<Line, Failure> {
     let progress = bar((args.rounds * servers.len()) as u64, row.title());
 
+    let counts_held = matches!(row, Row::RenewLease | Row::Cluster) && !args.instructions;
     let mut samples = vec![Vec::new(); servers.len()];
     for _ in 0..args.rounds {
         for (index, server) in servers.iter_mut().enumerate() {
+            let held_before = if counts_held { server.held_heartbeats().await? } else { 0.0 };
             let sample = match load {
                 Load::Requests(operation, rate) => server.measure_requests(*operation, *rate, args).await,
                 Load::Events(fanout) => server.measure_events(fanout).await,
                 Load::Cluster => server.measure_cluster(args).await,
             };
-            samples[index].push(explain(sample, row, server)?);
+            let mut sample = explain(sample, row, server)?;
+            if counts_held {
+                sample.held = server.held_heartbeats().await? - held_before;
+            }
+            samples[index].push(sample);
             progress.inc(1);
         }
     }
@@ -162,6 +169,11 @@ async fn measure_row(
     if !args.instructions {
         add_details(&mut line, load, &medians, &servers[0]);
         line.bare_tls = measure_limit(load, &medians[0], &servers[0], args).await?;
+    }
+    if counts_held {
+        let held = column(&medians, |sample| sample.held);
+        line.title.push_str(if held.iter().any(|count| *count > 0.0) { ", held" } else { ", not held" });
+        line.details.push(Line::new("held".to_owned(), "held renewals of Leases", COUNT, held));
     }
     Ok(line)
 }

@@ -1,13 +1,16 @@
 //! The results of a comparison, as a table and as JSON.
 
+use crate::failure::Failure;
 use crate::machine::Machine;
+use crate::report::{OutputArgs, write};
 use pintle_meta::Value;
 use pintle_meta::value::to_pretty_json;
 
 /// Number of characters of the longest bar.
 const BAR_WIDTH: f64 = 30.0;
-/// The only unit of which more is better.
+/// The units of which more is better.
 pub(super) const PER_SECOND: &str = "1/s";
+pub(super) const COUNT: &str = "count";
 
 #[derive(Debug)]
 pub(super) struct Results {
@@ -50,10 +53,15 @@ impl Line {
         }
     }
 
+    /// With a name that follows from the title: `one-member-cpu` for "one member, CPU".
+    pub(super) fn titled(title: &str, unit: &'static str, values: Vec<f64>) -> Line {
+        Line::new(title.to_lowercase().replace(',', "").replace(' ', "-"), title, unit, values)
+    }
+
     /// How many times better this server is than the first one. `None` if a cost was too small to measure.
     pub(super) fn ratio(&self, server: usize) -> Option<f64> {
         let ratio = self.values[0] / self.values[server];
-        let ratio = if self.unit == PER_SECOND { ratio.recip() } else { ratio };
+        let ratio = if matches!(self.unit, PER_SECOND | COUNT) { ratio.recip() } else { ratio };
         if ratio.is_normal() { Some(ratio) } else { None }
     }
 
@@ -63,6 +71,7 @@ impl Line {
 
     /// The cells of the table, without the bar.
     fn cells(&self, indent: &str) -> Vec<String> {
+        let number = |value: f64| if self.unit == COUNT { value.to_string() } else { number(value) };
         let mut cells = vec![format!("{indent}{}", self.title), self.unit.to_owned(), number(self.values[0])];
         for server in 1..self.values.len() {
             cells.push(number(self.values[server]));
@@ -86,6 +95,12 @@ impl Line {
 }
 
 impl Results {
+    /// Prints the table, and writes the JSON file if one is wanted.
+    pub(super) fn publish(&self, report: &OutputArgs) -> Result<(), Failure> {
+        print!("{}", self.table());
+        report.json_file.as_ref().map_or(Ok(()), |path| write(path, &self.json()))
+    }
+
     pub(super) fn largest_ratio(&self) -> f64 {
         self.lines.iter().filter_map(Line::last_ratio).fold(1.0, f64::max)
     }

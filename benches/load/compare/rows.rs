@@ -30,7 +30,7 @@ pub(super) enum Row {
     CreatePodProtobuf,
     /// Strategic merge patch of a Pod's status, with a response in protobuf, as kubelets do
     PatchStatus,
-    /// Renew a Lease in protobuf, as kubelets do
+    /// Renew a Lease in protobuf. It is not the Lease of a node, so it is not held
     RenewLease,
     /// Change a Deployment with server-side apply
     ApplyDeployment,

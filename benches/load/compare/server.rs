@@ -6,7 +6,7 @@ use super::rows::{self, Access, Operation};
 use super::worker::{Worker, pod_name};
 use crate::client::{Client, Pool};
 use crate::cluster;
-use crate::control_plane::{ControlPlane, Deployment, Shape};
+use crate::control_plane::{ControlPlane, Shape};
 use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use crate::fanout::{Fanout, Watchers};
@@ -17,6 +17,7 @@ use crate::retry::retry;
 use futures_util::future::try_join_all;
 use pintle_benches::usage;
 use pintle_meta::Value;
+use pintle_soak::{Call, Metrics};
 use pintle_transport::ApiEndpoint;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -50,6 +51,8 @@ pub(super) struct Sample {
     pub(super) rate: f64,
     /// Mean size of an event.
     pub(super) event_size: usize,
+    /// Number of node heartbeats that have waited for others.
+    pub(super) held: f64,
 }
 
 /// Result of the kill of an API server.
@@ -69,22 +72,17 @@ impl Sample {
             p99: measured.latency(0.99),
             rate: measured.count() as f64 / measured.seconds,
             event_size: (measured.bytes / measured.count().max(1)) as usize,
+            held: 0.0,
         }
     }
 }
 
 impl Server {
     pub(super) async fn start(contender: &Contender, args: &CompareArgs) -> Result<Server, Failure> {
-        let deployment = Deployment {
-            apiserver: contender.apiserver.clone(),
-            storage: contender.storage.clone(),
-            shape: contender.shape,
-            wrapper: if args.instructions { CALLGRIND_WRAPPER.to_owned() } else { String::new() },
-            flags: vec![
-                "--audit-policy-file=audit-policy.yaml".to_owned(),
-                "--audit-log-path=$name.audit.log".to_owned(),
-            ],
-        };
+        let mut deployment = contender.deployment(contender.shape, &[]);
+        if args.instructions {
+            CALLGRIND_WRAPPER.clone_into(&mut deployment.wrapper);
+        }
         let plane = ControlPlane::start(&deployment).await?;
 
         let mut admin = Client::connect(&plane.admin_endpoint()?).await?;
@@ -122,6 +120,17 @@ impl Server {
     /// Resident memory of all processes, in MB.
     pub(super) fn resident(&self) -> Result<f64, Failure> {
         Ok(used(&self.plane.pids())?.unwrap_or_default().resident as f64 / 1e6)
+    }
+
+    /// Number of node heartbeats that the API servers have held so far. kube-apiserver has no such metric.
+    pub(super) async fn held_heartbeats(&self) -> Result<f64, Failure> {
+        let mut held = 0.0;
+        for endpoint in &self.endpoints {
+            let page = Client::connect(endpoint).await?.must(&Call::get("/metrics")).await?;
+            let metrics = Metrics(String::from_utf8_lossy(&page).into_owned());
+            held += metrics.sum("pintle_held_node_heartbeats_total").unwrap_or(0.0);
+        }
+        Ok(held)
     }
 
     /// The cost is that of an event for one watcher, with its share of the write.

@@ -28,11 +28,20 @@ pub(crate) fn run_briefly() -> Outcome {
         --pod-rate=1 --seconds=1";
     program::run(benchmark("pintle-load", flags)?.arg(&server))?;
 
+    // A missed objective is a result, so a slow machine does not fail this.
+    let flags = "capacity --nodes=4 --pods-per-node=1 --seconds=3";
+    program::run(benchmark("pintle-load", flags)?.arg(&server))?;
+
     program::run(&mut benchmark("storage-bench", "--rows=put-1,get-1 --seconds=1 --repeats=1 --only=pintle")?)
 }
 
 /// Fails if a row has become more expensive. Unlike times, instructions depend little on the machine and its load.
 pub(crate) fn count_instructions() -> Outcome {
+    instructions(false)
+}
+
+/// The same, or with `record` writes the new baseline.
+pub(crate) fn instructions(record: bool) -> Outcome {
     if !cfg!(target_arch = "x86_64") {
         println!("SKIPPED: the counts in {BASELINE} are for x86-64");
         return Ok(());
@@ -48,6 +57,7 @@ pub(crate) fn count_instructions() -> Outcome {
     // A single client makes the batches of storage the same in each run.
     let flags = "compare --instructions --scale=0.0002 --rounds=1 --clients=1 --watchers=96 --pods=20";
     let mut compare = benchmark("pintle-load", flags)?;
+    compare.args(record.then_some("--record"));
     program::run(compare.args(["--baseline", BASELINE, "--rows", &rows.join(",")]).arg(program::server()?))
 }
 

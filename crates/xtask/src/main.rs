@@ -40,6 +40,12 @@ enum Task {
     Image(package::Args),
     /// Install Pintle with `cargo install`, and test the installed program
     Install(install::Args),
+    /// Count the instructions of requests with the debug builds of the last `cargo verify`, and fail at 5 % more
+    Instructions {
+        /// Write the counts to benches/instructions.txt instead
+        #[arg(long)]
+        record: bool,
+    },
     /// Run the tests, the simulation, the chaos, soak and cluster tests, the benchmarks and the fuzzers at full length
     Long(long::Args),
     /// Build the archive, the Debian package, the container image, and their bill of materials
@@ -70,6 +76,7 @@ fn main() -> ExitCode {
         Task::Catalog(args) => catalog::run(&args),
         Task::Image(args) => package::image(&args),
         Task::Install(args) => install::run(&args),
+        Task::Instructions { record } => benchmarks::instructions(record),
         Task::Long(args) => long::run(&args),
         Task::Package(args) => package::all(&args),
         Task::Profile(args) => package::profile::record(&args),
