@@ -29,7 +29,8 @@ pub(super) fn svg(results: &Results) -> String {
     let first = escaped(&results.labels[0]);
     let last = escaped(&results.labels[results.labels.len() - 1]);
     let title = format!("Cost of {first}, divided by that of {last}");
-    let subtitle = "Longer is better. Times are the CPU time of all server processes for one operation.";
+    let subtitle =
+        "A longer bar is a larger saving. Times are the CPU time of all server processes for one operation.";
 
     let top = HEADER_HEIGHT + results.settings.len() * NOTE_HEIGHT;
     let bottom = top + results.lines.len() * ROW_HEIGHT;

@@ -37,7 +37,11 @@ pub(crate) fn run_briefly() -> Outcome {
 
 /// Fails if a row has become more expensive. Unlike times, instructions depend little on the machine and its load.
 pub(crate) fn count_instructions() -> Outcome {
-    instructions(false)
+    // Chance only ever adds instructions, so a real increase shows in both runs.
+    instructions(false).or_else(|failure| {
+        println!("counting again after: {failure}");
+        instructions(false)
+    })
 }
 
 /// The same, or with `record` writes the new baseline.
