@@ -3,6 +3,7 @@
 use super::model::{KEYS, Model, ObservedEvent, key};
 use super::world::World;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use pintle_raftstore::key_index::{Record, Span};
 use pintle_raftstore::store::Store;
 use pintle_raftstore::watch::{Event, WatchError, WatchOptions, Watcher};
@@ -10,6 +11,7 @@ use pintle_testkit::random::Rng;
 use pintle_wire::mvccpb::KeyValue;
 use std::mem::discriminant;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
 
 fn key_value(record: &Record) -> KeyValue {
@@ -321,4 +323,24 @@ fn a_thousand_watchers_of_a_key_share_its_records() {
     }
     assert_eq!(values.len(), 1);
     assert_eq!(store.watchers(), 1000);
+}
+
+#[tokio::test]
+async fn watches_whose_client_does_not_read_keep_no_other_from_the_disk() {
+    let mut world = World::new();
+    world.advance(&world.open().unwrap(), &mut Rng::new(1), 200);
+    // After a restart, all of the history is on disk.
+    let store = world.open().unwrap();
+    let from = Some(store.compacted().max(1));
+    let options =
+        WatchOptions { span: Span::From(Bytes::new()), from, puts: true, deletions: true, prev: true };
+
+    let mut unread: Vec<Watcher> = (0..1000).map(|_| store.watch(options.clone())).collect();
+    let mut reads: Vec<_> = unread.iter_mut().map(|watcher| Box::pin(watcher.next(usize::MAX))).collect();
+    reads.retain_mut(|read| read.now_or_never().is_none());
+    assert!(!reads.is_empty(), "some watches wait for the disk");
+
+    let mut other = store.watch(options);
+    let read = tokio::time::timeout(Duration::from_secs(60), other.next(1)).await;
+    read.expect("the watch gets its turn").unwrap();
 }

@@ -494,6 +494,25 @@ mod tests {
     }
 
     #[test]
+    fn a_long_decision_finds_the_binding_at_any_position() {
+        let bob = User { name: "bob".to_owned(), ..User::default() };
+        let get = Attributes { namespace: "a", ..Attributes::of_resource(&bob, "get", "", "pods") };
+        let mut index = Index::default();
+        index.set_role(
+            "a",
+            "r",
+            Some(&read("{rules: [{verbs: [get], apiGroups: [''], resources: [pods]}]}")),
+        );
+        bind(&mut index, "a", "last", "{kind: User, name: bob}");
+
+        for number in 0..SHORT_DECISION_BYTES / BINDING_BYTES + 2 {
+            bind(&mut index, "", &format!("dangling-{number}"), "{kind: User, name: bob}");
+            assert!(index.authorize(&get).is_allowed_by_rbac, "after {number} other bindings");
+        }
+        assert!(!index.authorize(&Attributes { verb: "delete", ..get }).is_allowed_by_rbac);
+    }
+
+    #[test]
     fn changes_replace_the_subjects_of_a_binding() {
         let mut index = Index::default();
         let [bob, eve] = ["bob", "eve"].map(|name| User { name: name.to_owned(), ..User::default() });
