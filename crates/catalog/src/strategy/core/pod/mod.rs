@@ -18,7 +18,7 @@ use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{CONTAINER_INPUTS, VOLUME_INPUTS, default_spec, drop_outdated};
-use pintle_meta::{UngatedChange, Value};
+use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 use std::sync::LazyLock;
 
@@ -54,8 +54,6 @@ impl Strategy for Pod {
             label_keys::apply_to_spread(object);
         }
         app_armor::apply(object);
-
-        correct_negative_grace_period(object);
     }
 
     fn warnings_before_prepare(&self, object: &Value) -> Vec<String> {
@@ -174,8 +172,9 @@ fn set_pod_defaults(pod: &mut Value, gates: FeatureGates) {
     // After those of the containers, because the defaults of the pod are their sum.
     resources::default_pod_resources_on_decode(pod, gates);
 
-    if UngatedChange::NegativeGracePeriodIsDefaulted.applies(gates) {
-        correct_negative_grace_period(pod);
+    // Before 1.37, upstream does this in each conversion of a pod, with the same effect.
+    if count_at(pod, &GRACE_PERIOD) < 0 {
+        set_member(pod, &GRACE_PERIOD, 1);
     }
     if !is_set(pod, &["spec", "enableServiceLinks"]) {
         set_member(pod, &["spec", "enableServiceLinks"], true);
@@ -187,13 +186,6 @@ fn set_pod_defaults(pod: &mut Value, gates: FeatureGates) {
     }
 
     sync_pod_ips(pod);
-}
-
-/// A negative grace period becomes one second.
-fn correct_negative_grace_period(pod: &mut Value) {
-    if count_at(pod, &GRACE_PERIOD) < 0 {
-        set_member(pod, &GRACE_PERIOD, 1);
-    }
 }
 
 /// With `hostNetwork` the host port defaults to the container port.
@@ -327,7 +319,7 @@ mod tests {
     #[test]
     fn negative_grace_period_defaults_to_one_second() {
         check_default(
-            &Pod { gates: gates_of(37) },
+            &Pod::default(),
             "v1",
             &[(
                 r#"{"spec":{"terminationGracePeriodSeconds":-3,"enableServiceLinks":true}}"#,

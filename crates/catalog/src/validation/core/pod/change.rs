@@ -7,6 +7,7 @@ use crate::validation::pod::{
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
+use std::collections::HashMap;
 
 /// Mutable fields, as errors list them.
 const MUTABLE: &str = "`spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
@@ -124,9 +125,12 @@ fn validate_only_deleted_scheduling_gates(
     errors: &mut ErrorList,
 ) {
     let old_names = Lookup::of(old.list().iter().map(|gate| gate.text_at(&["name"])));
-    for gate in gates.items() {
+    // Of several gates with one name, only the last is reported.
+    let last: HashMap<&str, usize> =
+        gates.list().iter().map(|gate| gate.text_at(&["name"])).zip(0..).collect();
+    for (index, gate) in gates.items().enumerate() {
         let name = gate.get("name");
-        if !old_names.has(name.text()) {
+        if !old_names.has(name.text()) && last.get(name.text()) == Some(&index) {
             let detail = format!("only deletion is allowed, but found new scheduling gate '{}'", name.text());
             errors.push(name.forbidden(detail));
         }
