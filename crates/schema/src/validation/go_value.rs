@@ -111,6 +111,15 @@ fn go_field(owner: &Struct, field: &Field, members: &Map) -> Value {
         Some(value) if !value.is_null() && is_schema_or_other(&field.ty) => {
             schema_or_other(owner, &field.ty, value)
         }
+        Some(Value::Map(entries)) if matches!(&field.ty, Type::Map(map) if is_schema_or_other(&map.value)) => {
+            let ty = Type::Special(Special::SchemaOrStrings);
+            let mut shown: Map = entries
+                .iter()
+                .map(|(key, value)| (key.clone(), schema_or_other(owner, &ty, value)))
+                .collect();
+            shown.sort();
+            Value::Map(shown)
+        }
         Some(value) if !value.is_null() => in_go(value, Shape::of(&field.ty)),
         _ if field.pointer => Value::Null,
         _ => zero(&field.ty),
@@ -118,10 +127,10 @@ fn go_field(owner: &Struct, field: &Field, members: &Map) -> Value {
 }
 
 fn is_schema_or_other(ty: &Type) -> bool {
-    matches!(ty, Type::Special(Special::SchemaOrArray | Special::SchemaOrBool))
+    matches!(ty, Type::Special(Special::SchemaOrArray | Special::SchemaOrBool | Special::SchemaOrStrings))
 }
 
-/// Value that is a schema like the one that contains it, or a list of schemas, or a boolean.
+/// Value that is a schema like the one that contains it, or a list of schemas or strings, or a boolean.
 fn schema_or_other(schema: &Struct, ty: &Type, value: &Value) -> Value {
     let single = match value {
         Value::Map(_) => in_go(value, Shape::Struct(schema)),
@@ -134,11 +143,13 @@ fn schema_or_other(schema: &Struct, ty: &Type, value: &Value) -> Value {
             Value::from([("Allows", Value::Bool(allows)), ("Schema", single)])
         }
         _ => {
-            let schemas = match value.as_list() {
+            let list = match value.as_list() {
                 Some(items) => items.iter().map(|item| in_go(item, Shape::Struct(schema))).collect(),
                 None => Value::Null,
             };
-            Value::from([("Schema", single), ("JSONSchemas", schemas)])
+            let name =
+                if matches!(ty, Type::Special(Special::SchemaOrArray)) { "JSONSchemas" } else { "Property" };
+            Value::from([("Schema", single), (name, list)])
         }
     }
 }

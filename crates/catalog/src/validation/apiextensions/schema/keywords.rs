@@ -91,6 +91,11 @@ impl Walker<'_> {
                 .for_each(|(_, subschema)| self.validate_nested(&subschema, scope_below));
         }
         self.validate_items(node, scope_below);
+        // Both forms are errors already.
+        let (items, dependencies) = (schema.get("items"), schema.get("dependencies"));
+        for nested in items.items().chain(dependencies.entries().map(|(_, dependency)| dependency)) {
+            as_schema(&nested, |nested| self.validate_nested(nested, scope_below));
+        }
 
         if let Some(Value::Bool(false)) = schema.value().get("x-kubernetes-preserve-unknown-fields") {
             let field = schema.get("x-kubernetes-preserve-unknown-fields");
@@ -211,7 +216,7 @@ impl Walker<'_> {
             let is_set = match value.map(Value::plain) {
                 Some(Value::Bool(_)) => true,
                 Some(Value::String(_)) if name == "$ref" => true,
-                Some(Value::Map(_)) if name == "dependencies" => true,
+                Some(Value::Map(_)) if matches!(name, "dependencies" | "additionalItems") => true,
                 value => value.is_some_and(|value| !value.is_empty()),
             };
             if is_set {

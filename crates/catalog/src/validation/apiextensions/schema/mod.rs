@@ -41,11 +41,15 @@ pub(super) fn validate_schema(
     let errors_after_root = errors.len();
 
     let kubernetes = options.compatibility.version();
-    let compiled =
+    let mut compiled =
         Structural::compile_for_validation(schema.value(), kubernetes, options.requires_known_types);
     // It has passed all checks below, but perhaps in an earlier release, in which they were less strict.
     if options.was_pruned() && options.keeps_schema(version, holder.value()) {
         return compiled.ok();
+    }
+    // The compiler ignores an empty one, which earlier releases have stored.
+    if schema_has(schema.value(), &|schema| is_set(schema, &["additionalItems"])) {
+        compiled = Err("OpenAPIV3Schema 'additionalItems' is not supported".to_owned());
     }
 
     if options.requires_structural_schemas
@@ -209,7 +213,7 @@ fn validate_root_with_status(schema: &FieldValue<'_>, errors: &mut ErrorList) {
     let is_set = |name: &&str| match schema.value().get(name).map(Value::plain) {
         None | Some(Value::Null) => false,
         Some(Value::Bool(false)) => matches!(*name, "default" | "additionalProperties" | "additionalItems"),
-        Some(Value::String(text)) => !text.is_empty() || *name == "default",
+        Some(Value::String(text)) => !text.is_empty() || matches!(*name, "default" | "$ref"),
         Some(_) => true,
     };
 
