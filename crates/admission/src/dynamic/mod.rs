@@ -138,7 +138,8 @@ impl DynamicAdmission {
                 return Ok(());
             }
 
-            let directory = ManifestDirectory::load(names.policy_plugin, path, &names.policy_resources())?;
+            let directory =
+                ManifestDirectory::load(names.policy_plugin, path, &names.policy_resources(), gates)?;
             directories.push(directory);
             Ok(())
         })?;
@@ -148,7 +149,12 @@ impl DynamicAdmission {
             let clients = webhook::Clients::new(&configuration, settings.flags.circuit_breaker, services)?;
 
             if let Some(path) = manifests::configured_path(&configuration, gates)? {
-                directories.push(ManifestDirectory::load(names.webhook_plugin, path, &[names.webhooks])?);
+                directories.push(ManifestDirectory::load(
+                    names.webhook_plugin,
+                    path,
+                    &[names.webhooks],
+                    gates,
+                )?);
             }
             Ok(clients)
         })?;

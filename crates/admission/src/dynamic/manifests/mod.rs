@@ -25,6 +25,7 @@ pub(super) struct ManifestDirectory {
     path: PathBuf,
     /// Resources whose objects it may have.
     plurals: Vec<&'static str>,
+    gates: FeatureGates,
     objects: Objects,
     /// Hash of the files that `objects` came from.
     hash: String,
@@ -105,9 +106,10 @@ impl ManifestDirectory {
         plugin: &'static str,
         path: &Path,
         plurals: &[&'static str],
+        gates: FeatureGates,
     ) -> Result<ManifestDirectory, ManifestError> {
         let files = Files::read(path)?;
-        let objects = files.objects(plurals)?;
+        let objects = files.objects(plurals, gates)?;
 
         let hash = files.hash();
         let last_read = Ok(hash.clone());
@@ -115,6 +117,7 @@ impl ManifestDirectory {
             plugin,
             path: path.to_owned(),
             plurals: plurals.to_vec(),
+            gates,
             objects,
             hash,
             last_read,
@@ -136,7 +139,7 @@ impl ManifestDirectory {
 
     /// Returns the new hash. Nothing changes if a file is invalid.
     fn replace_objects(&mut self, files: &Files) -> Result<String, LoadError> {
-        self.objects = files.objects(&self.plurals)?;
+        self.objects = files.objects(&self.plurals, self.gates)?;
         self.hash = files.hash();
         Ok(self.hash.clone())
     }
@@ -182,8 +185,8 @@ impl Files {
         ConfigReloads::hash(&content)
     }
 
-    fn objects(&self, plurals: &[&str]) -> Result<Objects, LoadError> {
-        let mut objects = Objects::new(plurals);
+    fn objects(&self, plurals: &[&str], gates: FeatureGates) -> Result<Objects, LoadError> {
+        let mut objects = Objects::new(plurals, gates);
         for (path, text) in &self.0 {
             objects.add_file(path, text).map_err(|problem| LoadError::Invalid(path.clone(), problem))?;
         }

@@ -7,6 +7,7 @@ use super::LoadError;
 use crate::dynamic::GROUP;
 use pintle_catalog::catalog;
 use pintle_catalog::validation::STATIC_SUFFIX;
+use pintle_config::{FeatureGates, Gate};
 use pintle_meta::field::aggregate;
 use pintle_meta::value::{ParseError, check_depth, parse};
 use pintle_meta::{GroupVersion, GroupVersionKind, Object, Str, Value};
@@ -28,6 +29,7 @@ pub(super) struct Objects(Vec<OfResource>);
 #[derive(Debug)]
 struct OfResource {
     resource: &'static Resource,
+    gates: FeatureGates,
     manifests: BTreeMap<Str, Manifest>,
 }
 
@@ -65,12 +67,14 @@ pub(super) enum InvalidManifest {
 
 impl Objects {
     /// No objects yet of the resources with these plural names.
-    pub(super) fn new(plurals: &[&str]) -> Objects {
+    pub(super) fn new(plurals: &[&str], gates: FeatureGates) -> Objects {
         let resources = catalog()
             .resources()
             .iter()
             .filter(|resource| resource.group == GROUP && plurals.contains(&resource.names.plural.as_str()));
-        Objects(resources.map(|resource| OfResource { resource, manifests: BTreeMap::new() }).collect())
+        Objects(
+            resources.map(|resource| OfResource { resource, gates, manifests: BTreeMap::new() }).collect(),
+        )
     }
 
     /// Objects of a resource, in the order of their names.
@@ -156,11 +160,17 @@ impl OfResource {
         let version = self.resource.version(VERSION).expect("all admission configurations have it");
         form::default(self.resource, version, &mut object);
 
-        // With the default gates, the API accepts the reserved names.
-        let ctx = ValidationContext::default();
-        let mut errors = ErrorList::new();
-        self.resource.validation.validate(&FieldValue::root(&object, &version.schema), &ctx, &mut errors);
-        if !errors.is_empty() {
+        let validate = |gates: FeatureGates| {
+            // Without this gate, the API accepts the reserved names.
+            let gates = gates.with(Gate::ManifestBasedAdmissionControlConfig, false);
+            let ctx = ValidationContext { gates, ..ValidationContext::default() };
+            let mut errors = ErrorList::new();
+            self.resource.validation.validate(&FieldValue::root(&object, &version.schema), &ctx, &mut errors);
+            errors
+        };
+        // Earlier releases start with all that the default version accepts.
+        let errors = validate(self.gates);
+        if !errors.is_empty() && !validate(FeatureGates::default()).is_empty() {
             return Err(self.invalid(&object, aggregate(errors)));
         }
 

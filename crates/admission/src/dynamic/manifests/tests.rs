@@ -3,7 +3,7 @@
 use super::*;
 use crate::dynamic::{MUTATING, VALIDATING};
 use pintle_catalog::catalog;
-use pintle_meta::{FieldError, Object};
+use pintle_meta::{EffectiveVersion, FieldError, KubernetesVersion, Object};
 use pintle_schema::ValidationContext;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -52,7 +52,9 @@ fn documents_and_lists_give_sorted_objects_with_defaults() {
     let generic =
         format!("{{apiVersion: v1, kind: List, metadata: {{}}, items: [{}, {typed}]}}", policy("a"));
 
-    let objects = files(&[&documents, &yaml(&generic)]).objects(&VALIDATING.policy_resources()).unwrap();
+    let objects = files(&[&documents, &yaml(&generic)])
+        .objects(&VALIDATING.policy_resources(), FeatureGates::default())
+        .unwrap();
 
     let policies: Vec<&Value> = objects.of(VALIDATING.policies).map(|manifest| &manifest.object).collect();
     let names: Vec<&str> = policies.iter().map(|policy| policy.name()).collect();
@@ -93,7 +95,7 @@ fn one_invalid_file_fails_the_directory() {
         (binding("b"), r#"policy "b.static.k8s.io" does not exist"#),
     ] {
         let error = files(&[&yaml(&policy("a")), &yaml(&text)])
-            .objects(&VALIDATING.policy_resources())
+            .objects(&VALIDATING.policy_resources(), FeatureGates::default())
             .unwrap_err()
             .to_string();
         assert!(error.starts_with(r#"error loading "1.yaml": "#), "{error}");
@@ -127,7 +129,8 @@ fn documents_are_split_and_parsed_as_in_kube_apiserver() {
 
 #[test]
 fn webhook_needs_a_url() {
-    let load = |client| files(&[&yaml(&webhook(client))]).objects(&[MUTATING.webhooks]);
+    let load =
+        |client| files(&[&yaml(&webhook(client))]).objects(&[MUTATING.webhooks], FeatureGates::default());
 
     load("{url: 'https://127.0.0.1:1'}").unwrap();
     let error = load("{service: {namespace: a, name: a}}").unwrap_err().to_string();
@@ -156,8 +159,9 @@ fn path_must_be_that_of_a_directory() {
 
 #[test]
 fn reserved_name_is_an_error_only_for_a_create_with_the_gate() {
-    let objects =
-        files(&[&yaml(&policy("a")), &yaml(&binding("a"))]).objects(&VALIDATING.policy_resources()).unwrap();
+    let objects = files(&[&yaml(&policy("a")), &yaml(&binding("a"))])
+        .objects(&VALIDATING.policy_resources(), FeatureGates::default())
+        .unwrap();
 
     for plural in VALIDATING.policy_resources() {
         let resource = catalog().resources().iter().find(|resource| resource.names.plural == plural).unwrap();
@@ -176,5 +180,22 @@ fn reserved_name_is_an_error_only_for_a_create_with_the_gate() {
             assert_eq!(errors.iter().any(is_about_name), has_gate);
         }
         assert_eq!(resource.validation.warnings(&object, None).len(), 1);
+    }
+}
+
+#[test]
+fn expressions_can_use_what_the_version_of_the_server_has() {
+    for (minor, expression, is_valid) in [
+        (36, "'[1].includes(1)'", false),
+        (37, "'[1].includes(1)'", true),
+        (37, "'duration(1 + 1) == duration(1 + 1)'", true),
+    ] {
+        let emulation = KubernetesVersion::new(minor);
+        let version = EffectiveVersion { emulation, min_compatibility: emulation };
+        let gates = FeatureGates::new(version, [(Gate::ManifestBasedAdmissionControlConfig, true)]);
+
+        let text = yaml(&policy("a").replace("'true'", expression));
+        let loaded = files(&[&text]).objects(&VALIDATING.policy_resources(), gates);
+        assert_eq!(loaded.is_ok(), is_valid, "{expression} as 1.{minor}");
     }
 }
