@@ -272,12 +272,12 @@ impl Compatibility {
 
         let mut restricted = environment.clone();
         restricted.options.parse.escaped_identifiers &= limit.has_backticks;
-        restricted.options.parse.macros.lists &=
-            self.version.min_compatibility.minor() >= library::LISTS_SINCE;
         Arc::make_mut(&mut restricted.functions).retain(|_, function| {
             function.overloads.retain(|overload| !limit.missing_overloads.contains(overload.id));
             !function.overloads.is_empty()
         });
+        // The macro `sortBy` comes with the function that it expands to.
+        restricted.options.parse.macros.lists &= restricted.functions.contains_key("@sortByAssociatedKeys");
         Some(restricted)
     }
 }

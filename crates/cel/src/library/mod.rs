@@ -31,9 +31,6 @@ pub(crate) type Library = fn() -> Vec<Declaration>;
 /// Longest string that a function returns, in bytes. The costs of functions do not limit the size of all results.
 const TEXT_MAX: usize = 16 << 20;
 
-/// Minor version that introduced the extension for lists, which also has a macro.
-pub(crate) const LISTS_SINCE: u8 = 34;
-
 /// Libraries of Kubernetes, each after the minor version that introduced it.
 ///
 /// Upstream: environment.baseOpts
@@ -54,7 +51,7 @@ pub(crate) const KUBERNETES: &[(u8, Library)] = &[
     (30, net::declarations),
     (31, formats::declarations),
     (33, semver::declarations),
-    (LISTS_SINCE, lists::declarations),
+    (34, lists::declarations),
     (37, lists::of_includes),
 ];
 
