@@ -55,6 +55,9 @@ pub trait Strategy: Debug + Send + Sync {
     /// on each decode, also on reads from storage, so it must be idempotent and fast if no default is missing.
     fn set_defaults(&self, _version: &str, _object: &mut Value) {}
 
+    /// Sets the defaults that are the current time in the object of a request, before its fields get their manager.
+    fn set_default_times(&self, _object: &mut Value, _ctx: &ValidationContext<'_>) {}
+
     /// Sets defaults that reads return but writes do not store. Runs after [`Strategy::set_defaults`] and depends on
     /// the same fields.
     fn default_on_read(&self, _object: &mut Value) {}
@@ -99,6 +102,13 @@ pub trait Strategy: Debug + Send + Sync {
     /// of the whole object has the subresource "".
     fn resets_field(&self, _subresource: &str, _member: &str) -> bool {
         true
+    }
+
+    /// Fields of metadata that stay as the client sent them when a subresource resets `metadata`.
+    ///
+    /// See upstream: metav1.ResetObjectMetaForStatus
+    fn unreset_metadata(&self) -> &'static [&'static str] {
+        &["generateName", "uid", "deletionGracePeriodSeconds"]
     }
 
     /// Whether updates through `version` need a resourceVersion in spite of the flag `unconditional_update`.

@@ -15,6 +15,8 @@ async fn taint_rules_of_v1_need_a_resource_version_and_are_deleted_with_a_status
 
         let created = cluster.ok("POST", &rules, &rule).await;
         assert_ne!(created.text_at(&["spec", "taint", "timeAdded"]), "");
+        let manager = &created.items_at(&["metadata", "managedFields"])[0];
+        assert!(manager.at(&["fieldsV1", "f:spec", "f:taint", "f:timeAdded"]).is_some(), "{version}");
         assert_eq!(cluster.ok("GET", &path, "").await["spec"], created["spec"]);
 
         assert_eq!(cluster.status("PUT", &path, &rule).await, of_update, "{version}");

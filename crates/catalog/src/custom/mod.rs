@@ -257,6 +257,10 @@ fn conversion_webhook(crd: &Value) -> Option<ConversionWebhook> {
 }
 
 impl Strategy for CustomStrategy {
+    fn unreset_metadata(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     fn conversion_webhook(&self) -> Option<&ConversionWebhook> {
         self.webhook.as_ref()
     }

@@ -19,6 +19,10 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
 struct ApiService;
 
 impl Strategy for ApiService {
+    fn unreset_metadata(&self) -> &'static [&'static str] {
+        &["generateName", "uid", "deletionTimestamp", "deletionGracePeriodSeconds"]
+    }
+
     /// APIs that this server serves are available at once.
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         if is_set(object, &["spec", "service"]) {

@@ -18,6 +18,10 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
 struct FlowSchema;
 
 impl Strategy for FlowSchema {
+    fn unreset_metadata(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let dangling = condition(object, "Dangling").map_or("?", |condition| condition.text_at(&["status"]));
         vec![text_or(object, &["spec", "distinguisherMethod", "type"], "<none>").into(), dangling.into()]
@@ -34,6 +38,10 @@ impl Strategy for FlowSchema {
 struct PriorityLevelConfiguration;
 
 impl Strategy for PriorityLevelConfiguration {
+    fn unreset_metadata(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Numbers, although the type of the columns is string.
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let limited = object.at(&["spec", "limited"]);

@@ -3,6 +3,7 @@
 use super::set::Node;
 use super::shape::{self, FieldType, Shape, Unkeyed, item_element, items, unique_items};
 use super::{FieldSet, PathElement};
+use crate::decode::special::is_explicit_zero_time;
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Str, Value};
 
@@ -227,6 +228,14 @@ impl Level {
         let new = new.filter(|new| shape.is_printed(name, new) || is_applied());
         let old = old.filter(|old| shape.is_printed(name, old));
         if self.is_unchanged(old, new) {
+            return Ok(());
+        }
+
+        // Go prints the zero time as null.
+        if let (NewDocument::Decoded, Shape::Struct(ty), Some(Value::Null), Some(new)) =
+            (self.new_document, shape, old, new)
+            && ty.field(name).is_some_and(|(_, field)| is_explicit_zero_time(field, new))
+        {
             return Ok(());
         }
 

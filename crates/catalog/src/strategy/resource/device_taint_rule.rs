@@ -17,10 +17,15 @@ const LEGACY_VERSIONS: [&str; 2] = ["v1alpha3", "v1beta2"];
 pub(super) struct DeviceTaintRule;
 
 impl Strategy for DeviceTaintRule {
-    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+    fn set_default_times(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         if let Some(taint) = at_mut(object, &TAINT) {
             set_time_added(taint, ctx);
         }
+    }
+
+    /// Admission may have removed the time.
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        self.set_default_times(object, ctx);
     }
 
     /// A changed effect gets a new time, unless the client sets one.
@@ -29,7 +34,7 @@ impl Strategy for DeviceTaintRule {
         if renews_time && object.at(&EFFECT) != old.at(&EFFECT) && object.at(&ADDED) == old.at(&ADDED) {
             object.take_at(&ADDED);
         }
-        self.prepare_for_create(object, ctx);
+        self.set_default_times(object, ctx);
     }
 
     /// Upstream: devicetaintrule.deviceTaintRuleStrategy.AllowUnconditionalUpdate

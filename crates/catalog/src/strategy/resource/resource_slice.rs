@@ -70,7 +70,11 @@ impl Strategy for ResourceSlice {
         }
         drop_gated(&FIELDS, object, Some(old), ctx.gates);
         drop_gated(known, object, Some(old), ctx.gates);
+        // Admission may have added taints.
+        self.set_default_times(object, ctx);
+    }
 
+    fn set_default_times(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         let lacks_time = |taint: &Value| !is_set(taint, &["timeAdded"]);
         if any_device(object, |device| device.items_at(&["taints"]).iter().any(lacks_time)) {
             edit_devices(object, |device| {

@@ -5,7 +5,8 @@ use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::FieldValidation;
 use http::HeaderMap;
 use pintle_context::Warnings;
-use pintle_meta::value::to_json;
+use pintle_meta::field::go_quote;
+use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::decode::{self, DecodeError, Decoded, TypeMeta};
@@ -66,7 +67,12 @@ pub(crate) fn object(
     let expected =
         Expected { kind: endpoint.document_kind(), schema: endpoint.document_schema(), also: None };
 
-    let document = document(&expected, format, body, validation, &ctx.warnings)?;
+    let document = document(&expected, format, body, validation, &ctx.warnings).map_err(|status| {
+        // An error in a nested schema ends Go's decoding, and so hides the others.
+        let sent = if expected.kind.group == "apiextensions.k8s.io" { parse(body).ok() } else { None };
+        let nested = sent.and_then(|sent| nested_schema_error(endpoint, &sent, PathStart::Document));
+        nested.map_or(status, |why| cannot_handle(expected.kind, &expected, &why))
+    })?;
     if let Some(why) = conversion_error(endpoint, &document) {
         return Err(cannot_handle(endpoint.document_kind(), &expected, &why));
     }
@@ -119,6 +125,7 @@ pub(crate) fn defaulted(ctx: &WriteContext, mut document: Value) -> Value {
         let mut step = ctx.tracer().step("decoding", "defaults");
         step.before(&document);
         form::default(&endpoint.resource, endpoint.version(), &mut document);
+        endpoint.resource.strategy.set_default_times(&mut document, &ctx.validation_context());
         step.after(&document);
     }
     document
@@ -176,7 +183,8 @@ fn strict_decoding_error(yaml_duplicates: &[String], mut errors: Vec<String>) ->
 /// Reads a protobuf body of the expected kind.
 fn message(expected: &Expected<'_>, body: &[u8]) -> Result<Value, Status> {
     let envelope = Envelope::read(body).map_err(|error| unrecognized(expected, &error.to_string(), body))?;
-    let found = check_type(expected, body, &envelope.api_version, &envelope.kind)?;
+    let error_as = |schema: &Struct| envelope.request_document(schema).err().map(|error| error.to_string());
+    let found = check_type(expected, body, &envelope.api_version, &envelope.kind, error_as)?;
 
     let document = envelope.request_document(expected.schema);
     let document = document.map_err(|error| cannot_handle(&found, expected, &error.to_string()))?;
@@ -184,11 +192,14 @@ fn message(expected: &Expected<'_>, body: &[u8]) -> Result<Value, Status> {
 }
 
 /// Checks the `apiVersion` and `kind` of a built-in object. The expected ones are the default for "".
+///
+/// Upstream decodes a body as the kind that it names, so the error of that, from `error_as`, comes first.
 fn check_type(
     expected: &Expected<'_>,
     body: &[u8],
     api_version: &str,
     kind: &str,
+    error_as: impl FnOnce(&Struct) -> Option<String>,
 ) -> Result<GroupVersionKind, Status> {
     let mut group_version =
         GroupVersion::parse(api_version).map_err(|error| unrecognized(expected, &error, body))?;
@@ -204,7 +215,10 @@ fn check_type(
 
     let found = group_version.with_kind(kind);
     if !expected.is(&found) {
-        return Err(wrong_kind(&found, expected));
+        return Err(match pintle_catalog::catalog().kind(&found).and_then(|schema| error_as(schema)) {
+            Some(error) => cannot_handle(&found, expected, &error),
+            None => wrong_kind(&found, expected),
+        });
     }
     Ok(found)
 }
@@ -237,7 +251,14 @@ fn check_kind(
         return check_custom(expected, body, type_meta, decoded);
     }
 
-    let found = check_type(expected, body, &type_meta.api_version, &type_meta.kind)?;
+    let error_as = |schema: &Struct| {
+        let decoded = match format {
+            BodyFormat::Json | BodyFormat::Protobuf => decode::json(body, schema),
+            BodyFormat::Yaml => decode::value(yaml::parse(body).ok()?.value, schema),
+        };
+        decoded.err().map(|error| error.to_string())
+    };
+    let found = check_type(expected, body, &type_meta.api_version, &type_meta.kind, error_as)?;
     decoded.map_err(|error| cannot_handle(&found, expected, &error.to_string()))
 }
 
@@ -303,14 +324,14 @@ pub(crate) fn no_conversion(found: &GroupVersionKind, wanted: &GroupVersionKind)
         );
     }
 
-    let kind = &found.kind;
-    let group_version = found.group_version();
+    let kind = go_quote(&found.kind);
+    let group_version = go_quote(&found.api_version());
     let scheme = match wanted.group.as_str() {
         "apiextensions.k8s.io" => "pkg/apiserver/apiserver.go:55",
         "apiregistration.k8s.io" => "pkg/apiserver/scheme/scheme.go:28",
         _ => "pkg/api/legacyscheme/scheme.go:30",
     };
-    format!("no kind \"{kind}\" is registered for version \"{group_version}\" in scheme \"{scheme}\"")
+    format!("no kind {kind} is registered for version {group_version} in scheme \"{scheme}\"")
 }
 
 fn first_label(group: &str) -> &str {
@@ -319,8 +340,10 @@ fn first_label(group: &str) -> &str {
 
 fn cannot_handle(found: &GroupVersionKind, expected: &Expected<'_>, text: &str) -> Status {
     Status::bad_request(format!(
-        "{} in version \"{}\" cannot be handled as a {}: {text}",
-        found.kind, found.version, expected.kind.kind
+        "{} in version {} cannot be handled as a {}: {text}",
+        found.kind,
+        go_quote(&found.version),
+        expected.kind.kind
     ))
 }
 
@@ -423,7 +446,32 @@ fn check_value<'a>(
         (Type::Map(map), Value::Map(members)) => {
             members.iter().try_for_each(|(_, member)| check_value(owner, &map.value, member, start, path))
         }
-        (Type::Special(Special::SchemaOrArray | Special::SchemaOrBool), Value::Map(_)) => {
+        (
+            Type::Special(special @ (Special::SchemaOrArray | Special::SchemaOrStrings)),
+            Value::List(items),
+        ) => {
+            let has_schemas = matches!(special, Special::SchemaOrArray);
+            items.iter().try_for_each(|item| match item.plain() {
+                Value::Null => Ok(()),
+                Value::Map(_) if has_schemas => check_value(owner, ty, item, start, path),
+                Value::String(_) if !has_schemas => Ok(()),
+                other => {
+                    let target = match start {
+                        PathStart::Document => format!("struct field JSONSchemaProps.{}", path.join(".")),
+                        PathStart::NestedSchema => "value".to_owned(),
+                    };
+                    let wanted = if has_schemas { "v1.JSONSchemaProps" } else { "string" };
+                    Err(format!(
+                        "json: cannot unmarshal {} into Go {target} of type {wanted}",
+                        other.json_kind()
+                    ))
+                }
+            })
+        }
+        (
+            Type::Special(Special::SchemaOrArray | Special::SchemaOrBool | Special::SchemaOrStrings),
+            Value::Map(_),
+        ) => {
             let path = match start {
                 PathStart::Document => path,
                 PathStart::NestedSchema => &mut Vec::new(),

@@ -4,7 +4,7 @@
 use super::live::LiveObject;
 use super::mutating_admission::Mutated;
 use crate::request::write::context::WriteContext;
-use pintle_meta::{Map, Object, ObjectMut, Str, Value};
+use pintle_meta::{Map, Object, Str, Value};
 use pintle_schema::decode;
 use pintle_schema::managed_fields::only_times_differ;
 use pintle_schema::object_meta;
@@ -92,20 +92,17 @@ fn restore_for_subresource(ctx: &WriteContext, resets: &[Str], object: &mut Valu
 }
 
 /// Restores a field, such as `spec` or `metadata.labels`, from `old`. `metadata` as a whole is restored
-/// without `resourceVersion` and `managedFields`.
+/// without `resourceVersion`, `managedFields` and the fields that the kind exempts.
 fn restore(ctx: &WriteContext, object: &mut Value, old: &Value, field: &str) {
     let schema = &ctx.endpoint.version().schema;
     match field.split_once('.') {
         None if field == "metadata" => {
-            let version = object.resource_version().to_owned();
-            let managed = object.metadata().and_then(|meta| meta.get("managedFields")).cloned();
-
+            let sent = object.clone();
             restore_top_level(ctx, object, old, field);
-            object_meta::set_meta(schema, object, "resourceVersion", version);
-            if let Some(managed) = managed {
-                object_meta::set_meta(schema, object, "managedFields", managed);
-            } else {
-                object.remove_meta("managedFields");
+
+            let unreset = ctx.endpoint.resource.strategy.unreset_metadata();
+            for key in ["resourceVersion", "managedFields"].iter().chain(unreset) {
+                object_meta::restore_meta(schema, object, &sent, key);
             }
         }
         None => restore_top_level(ctx, object, old, field),

@@ -229,7 +229,12 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
     if found == *wanted || (is_open && found.group_version() == wanted.group_version()) {
         return Ok(());
     }
-    Err(invalid_patch(patch, patched, &no_conversion(&found, wanted)))
+
+    // Upstream decodes it as the other kind before it tries to convert it.
+    let other = pintle_catalog::catalog().kind(&found).filter(|_| !is_open);
+    let error = other.and_then(|schema| decode::value(patched.clone(), schema).err());
+    let why = error.map_or_else(|| no_conversion(&found, wanted), |error| error.to_string());
+    Err(invalid_patch(patch, patched, &why))
 }
 
 /// Reports unknown and duplicate fields: each as a warning, or all in one error.

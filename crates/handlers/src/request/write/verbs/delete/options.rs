@@ -6,6 +6,7 @@ use crate::request::write::context::options::{dry_run_error, dry_run_member, opt
 use crate::request::write::stages::decode::{BodyFormat, body_format};
 use crate::request::write::stages::metadata::Preconditions;
 use pintle_admission::{Attributes, OperationOptions};
+use pintle_meta::field::go_quote;
 use pintle_meta::{FieldError, GroupVersion, Map, Object, ObjectMut, Status, Value};
 use pintle_schema::decode::{self, TypeMeta};
 use pintle_schema::protobuf::Envelope;
@@ -115,8 +116,8 @@ fn options_from_body(ctx: &WriteContext, body: &[u8]) -> Result<Value, Status> {
 
     let version = GroupVersion::parse(&api_version).map_err(Status::bad_request)?;
     if !kind.is_empty() && kind != "DeleteOptions" {
-        let text =
-            format!("no kind \"{kind}\" is registered for version \"{version}\" in scheme \"{SCHEME}\"");
+        let (kind, version) = (go_quote(&kind), go_quote(&version.to_string()));
+        let text = format!("no kind {kind} is registered for version {version} in scheme \"{SCHEME}\"");
         return Err(Status::bad_request(text));
     }
 
