@@ -60,7 +60,10 @@ impl Known {
             let additional = listed(patterns, &format!("{exchange} +"), actual);
             [missing, additional]
         };
-        if listed_in(&self.whole).iter().any(|lines| !lines.is_empty()) {
+        let removed = expected.lines.iter().map(|line| format!("\n-{line}"));
+        let added = actual.lines.iter().map(|line| format!("\n+{line}"));
+        let all_lines: String = [exchange.clone()].into_iter().chain(removed).chain(added).collect();
+        if self.whole.is_match(&all_lines) || listed_in(&self.whole).iter().any(|lines| !lines.is_empty()) {
             return Some([expected, actual].map(|side| Response { status: side.status, lines: Vec::new() }));
         }
 
