@@ -124,8 +124,6 @@ ungated_changes! {
     MissingNamespaceAllowsUpdates: 37..;
     /// A parameter that a binding names is looked up again if the cache lacks it, even if it is optional.
     NamedPolicyParamsAreCurrent: 37..;
-    /// Defaulting corrects a negative `terminationGracePeriodSeconds` of a Pod.
-    NegativeGracePeriodIsDefaulted: 37..;
     /// What a device takes from its node is a mapping and an overhead, in ResourceSlices and in the status of Pods.
     NodeAllocatableResourcesHaveOverhead: 37..;
     /// NodeRestriction checks the signer of a PodCertificateRequest, and protects the node-allocatable claims of pods.
