@@ -68,7 +68,17 @@ impl Node {
         check_put_request(&request)?;
 
         let span = spans::put(&request);
-        match self.run_single_op(Request::RequestPut(request)).instrument(span).await? {
+        let lease = request.lease;
+        let result = self.run_single_op(Request::RequestPut(request)).instrument(span).await;
+
+        // Outside a transaction, etcd reports a missing lease before a missing key.
+        if matches!(result, Err(NodeError::KeyNotFound))
+            && lease != 0
+            && self.store().lease_ttl(lease).is_none()
+        {
+            return Err(Error::LeaseNotFound.into());
+        }
+        match result? {
             (Response::ResponsePut(mut response), revision) => {
                 response.header = Some(self.header_at(revision));
                 Ok(response)
