@@ -258,8 +258,13 @@ impl Members {
 
         let mut serving = JoinSet::new();
         let closing = CancellationToken::new();
-        let options =
-            etcd_api::Options { progress_interval: Duration::from_millis(100), ..Default::default() };
+        let options = etcd_api::Options {
+            progress_interval: Duration::from_millis(100),
+            has_certificate_users: self.setup.tls.is_some(),
+            token_ttl: Duration::MAX,
+            bcrypt_cost: 4,
+            ..Default::default()
+        };
         let clients = etcd_api::routes(node.clone(), options);
         let members = peers::routes(node.clone());
         let served = [(client_socket, clients), (peer_socket, members)];

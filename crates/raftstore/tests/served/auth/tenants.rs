@@ -1,0 +1,156 @@
+//! The limits of tenants, which etcd does not have.
+
+use super::client::{next, watch_response};
+use super::{Call, Client, Members, put_tenant, with_users};
+use crate::fixtures::{delete, get, put, txn};
+use pintle_raftstore::node::{Node, NodeError};
+use pintle_storage::Error;
+use pintle_testkit::eventually;
+use pintle_testkit::random::Rng;
+use pintle_wire::etcdserverpb as pb;
+use pintle_wire::etcdserverpb::request_op::Request::{RequestPut, RequestRange, RequestTxn};
+use pintle_wire::pintle::command::AuthError;
+use pintle_wire::pintle::command::auth_change::Change;
+use pintle_wire::pintle::scan::ScanRequest;
+
+/// Bytes that a stored version takes in addition to its key and value.
+const OVERHEAD: usize = 33;
+
+/// Writes a value of this size in a nested transaction. Returns false if the tenant is at its limit.
+async fn fits(node: &Node, key: &str, bytes: usize) -> bool {
+    match node.txn(txn([RequestTxn(txn([RequestPut(put(key, vec![0; bytes]))]))])).await {
+        Ok(_) => true,
+        Err(NodeError::Storage(Error::NoSpace)) => false,
+        Err(error) => panic!("{key}: {error}"),
+    }
+}
+
+async fn compact(node: &Node, revision: u64) {
+    node.compact(pb::CompactionRequest { revision: revision.cast_signed(), physical: true }).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_tenant_can_clean_up_and_stops_nobody_else() {
+    let members = with_users(Members::start_single().await).await;
+    let node = members.node(0);
+    put_tenant(node, "blue", 80_000, 0).await;
+    let [blue, green] = ["blue", "green"].map(|name| node.for_user(name.into()));
+
+    assert!(fits(&blue, "/blue/large", 79_000).await);
+    assert!(!fits(&blue, "/blue/new", 2000).await);
+    assert!(fits(&green, "/green/new", 200_000).await && node.alarms().is_empty());
+
+    // Updates get an eighth more, and Leases a quarter.
+    assert!(!fits(&blue, "/blue/large", 91_000).await && fits(&blue, "/blue/large", 89_000).await);
+    assert!(!fits(&blue, "/blue/leases/a", 12_000).await && fits(&blue, "/blue/leases/a", 10_000).await);
+
+    // The history is then more than twice the limit, until a compaction.
+    blue.delete_range(delete("/blue/large")).await.unwrap();
+    assert!(!fits(&blue, "/blue/new", 2000).await && fits(&blue, "/blue/leases/a", 100).await);
+    compact(node, node.revision()).await;
+    assert!(fits(&blue, "/blue/new", 2000).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sizes_match_a_model_after_writes_compactions_and_restarts() {
+    let mut members = with_users(Members::start_single().await).await;
+    let mut rng = Rng::new(1);
+    // The key, the revision and the length of each stored version. A deletion has no length.
+    let mut versions: Vec<(&str, u64, Option<usize>)> = Vec::new();
+
+    for step in 1..=600 {
+        if step % 150 == 0 {
+            members.stop(0).await;
+            members.restart(0).await;
+            eventually!(members.node(0).linearize().await).await;
+        }
+        let node = members.node(0);
+        let key = rng.choose(&["/blue/", "/blue/a", "/blue/b/c", "/blue", "/blue0", "/blue-2/a", "/green/a"]);
+        match rng.below(20) {
+            0 if node.compacted() < node.revision() => {
+                compact(node, rng.range(node.compacted()..node.revision()) + 1).await;
+            }
+            1 => {
+                node.change_rights(Change::DeleteTenant("blue".into())).await.unwrap();
+                put_tenant(node, "blue", 0, 0).await;
+            }
+            2..8 => {
+                let deleted = node.delete_range(delete(key)).await.unwrap().deleted;
+                versions.extend((deleted > 0).then_some((key, node.revision(), None)));
+            }
+            _ => {
+                let length = rng.below(500) as usize;
+                assert!(fits(node, key, length).await);
+                versions.push((key, node.revision(), Some(length)));
+            }
+        }
+
+        let (mut current, mut history) = (0, 0);
+        for &(key, revision, length) in versions.iter().filter(|version| version.0.starts_with("/blue/")) {
+            let successor = versions.iter().find(|later| later.0 == key && later.1 > revision);
+            let bytes = (OVERHEAD + key.len() + length.unwrap_or(0)) as u64;
+            match (length, successor) {
+                (Some(_), None) => current += bytes,
+                (Some(_), Some((_, replaced, _))) if *replaced > node.compacted() => history += bytes,
+                (None, _) if revision >= node.compacted() => history += bytes,
+                _ => {}
+            }
+        }
+        let usage = node.tenant_usage(&node.rights().state().tenants[0]);
+        assert_eq!((usage.current_bytes, usage.history_bytes), (current, history), "step {step}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lease_belongs_to_its_tenant_before_it_has_keys() {
+    let members = with_users(Members::start_single().await).await;
+    let id = members.node(0).for_user("green".into()).lease_grant(100_000, 0).await.unwrap().0;
+
+    for name in ["blue", "green"] {
+        let node = members.node(0).for_user(name.into());
+        for error in [
+            node.lease_grant(100_000, id ^ 1).await.err(),
+            node.lease_keep_alive(id).await.err(),
+            node.put(pb::PutRequest { lease: id, ..put(&format!("/{name}/key"), "1") }).await.err(),
+            node.lease_revoke(id).await.err(),
+        ] {
+            let is_denied = matches!(error, Some(NodeError::Auth(AuthError::PermissionDenied)));
+            assert!(if name == "green" { error.is_none() } else { is_denied }, "{name}: {error:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn revisions_below_the_oldest_are_compacted_only_for_that_tenant() {
+    let members = with_users(Members::start_single().await).await;
+    for key in ["/blue/key", "/blue/key", "/green/key"] {
+        members.node(0).put(put(key, "1")).await.unwrap();
+    }
+    put_tenant(members.node(0), "blue", 0, 3).await;
+
+    for (name, revision, is_compacted) in [("blue", 3, false), ("green", 2, false), ("blue", 2, true)] {
+        let client = Client::of(&members, 0).log_in(name).await;
+        let range = pb::RangeRequest { revision, ..get(&format!("/{name}/key")) };
+
+        let mut watch = client.open(&Call::watch(range.clone())).await.unwrap();
+        next(&mut watch).await.unwrap();
+        let response = watch_response(&next(&mut watch).await.unwrap().unwrap()).unwrap();
+        assert_eq!(
+            (response.compact_revision, response.events.len()),
+            if is_compacted { (3, 0) } else { (0, 1) }
+        );
+
+        let write = RequestPut(put(&format!("/{name}/other"), "1"));
+        for call in [
+            Call::new("Scan/Scan", ScanRequest { key: range.key.clone(), revision, ..Default::default() }),
+            Call::new("KV/Range", range.clone()),
+            Call::new("KV/RangeStream", range.clone()),
+            Call::new("KV/Txn", txn([RequestRange(range.clone())])),
+            Call::new("KV/Txn", txn([write, RequestTxn(txn([RequestRange(range)]))])),
+        ] {
+            let expected = is_compacted
+                .then_some("OutOfRange desc = etcdserver: mvcc: required revision has been compacted");
+            assert_eq!(client.send(&call).await.err().as_deref(), expected, "{}", call.description);
+        }
+    }
+}
