@@ -3,7 +3,9 @@
 use crate::network::Address;
 use pintle_raftstore::key_index::LeaseRecord;
 use pintle_raftstore::node::Node;
+use pintle_raftstore::state_machine::auth::Rights;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Observed leaders and states.
 #[derive(Debug, Default)]
@@ -22,6 +24,7 @@ struct State {
     compacted: u64,
     hash: Option<u32>,
     leases: Vec<LeaseRecord>,
+    rights: Arc<Rights>,
 }
 
 impl Agreement {
@@ -50,6 +53,7 @@ impl Agreement {
             compacted: store.compacted(),
             hash: if hash { node.hash_kv(0).ok().map(|hash| hash.hash) } else { None },
             leases: store.leases(),
+            rights: node.rights(),
         };
         let known = self.applied.entry(applied.index).or_insert_with(|| state.clone());
         let has_same_state = State { hash: known.hash, ..state.clone() } == *known;

@@ -59,6 +59,7 @@ pub(crate) fn check(records: &Records, watches: &[Watched], first: u64, end: &Fi
         }
     }
     check_calls(records, complete, end, &mut violations);
+    violations.extend(records.accesses.lock().iter().filter_map(|access| access.violation(complete)));
 
     Checked { violations, history }
 }

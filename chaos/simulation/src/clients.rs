@@ -5,6 +5,7 @@ use crate::network::{Address, CLIENTS, Network, RequestOptions};
 use crate::observations::{Keys, Leased, Read, Version, Written};
 use crate::random::Random;
 use crate::simulation::{HOSTS, SECOND};
+use crate::users::Access;
 use bytes::Bytes;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -47,6 +48,7 @@ pub(crate) struct Records {
     pub(crate) leases: Mutex<Vec<Leased>>,
     /// Keys that were found after a client had received "lease not found" for their lease.
     pub(crate) outlived: Mutex<Vec<Bytes>>,
+    pub(crate) accesses: Mutex<Vec<Access>>,
     pub(crate) counts: Counts,
     /// Highest revision of any acknowledged write or linearizable read.
     acknowledged: AtomicU64,
@@ -374,12 +376,12 @@ impl Client {
     }
 
     /// Random address, mostly of an initial member.
-    fn host(&mut self) -> Address {
+    pub(crate) fn host(&mut self) -> Address {
         let hosts = if self.random.one_in(5) { HOSTS } else { MEMBERS };
         self.random.index(hosts)
     }
 
-    fn value(&self) -> u64 {
+    pub(crate) fn value(&self) -> u64 {
         self.records.values.fetch_add(1, Ordering::Relaxed) + 1
     }
 

@@ -31,6 +31,7 @@ mod panics;
 mod random;
 mod simulation;
 mod trace;
+mod users;
 mod watchers;
 
 pub use damage::{Damage, Target};
@@ -38,4 +39,4 @@ pub use host::is_repeatable;
 pub use kubernetes::{
     ApiSeed, Soak, SoakOutcome, is_api_repeatable, run_in_this_process, simulate_api, soak,
 };
-pub use simulation::{Case, Layout, Outcome, Verdict, simulate, sweep_case};
+pub use simulation::{Case, Layout, Outcome, Verdict, simulate, simulate_with_users, sweep_case};

@@ -9,6 +9,7 @@ use clap::Parser;
 use coverage::Coverage;
 use pintle_simulation::{
     ApiSeed, Outcome, Soak, is_api_repeatable, is_repeatable, run_in_this_process, simulate, simulate_api,
+    simulate_with_users,
 };
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -36,6 +37,9 @@ struct Args {
     /// Simulated duration of the faults in a seed with API servers
     #[arg(long, value_name = "SECONDS", default_value_t = 10, requires = "api_servers")]
     fault_seconds: u16,
+    /// Enable authentication, and change the rights of a user during the faults
+    #[arg(long, conflicts_with_all = ["api_servers", "soak", "damage"])]
+    users: bool,
     /// First seed; by default derived from the current time
     #[arg(long)]
     seed: Option<u64>,
@@ -95,6 +99,9 @@ impl Args {
     }
 
     fn simulate(&self, seed: u64) -> Outcome {
+        if self.users {
+            return simulate_with_users(seed, self.trace);
+        }
         let Some(api_seed) = self.api_seed(seed) else { return simulate(seed, self.trace) };
         let program = std::env::current_exe().expect("a running program has a path");
         simulate_api(&program, &api_seed)
@@ -103,6 +110,7 @@ impl Args {
     fn replay_command(&self, seed: u64) -> String {
         let mode = match self.api_servers {
             Some(count) => format!(" --api-servers {count} --fault-seconds {}", self.fault_seconds),
+            None if self.users => " --users".to_owned(),
             None => String::new(),
         };
         format!("cargo simulate{mode} --seed {seed} --seeds 1 --trace")

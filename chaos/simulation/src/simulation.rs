@@ -20,7 +20,7 @@ mod tests;
 mod workload;
 
 pub(crate) use health::PROGRESS_WITHIN;
-pub use run::{Outcome, simulate};
+pub use run::{Outcome, simulate, simulate_with_users};
 pub use sweep::{Case, Layout, Verdict, sweep_case};
 
 use crate::agreement::Agreement;
@@ -68,6 +68,8 @@ pub(crate) struct Simulation {
     operator: JoinSet<()>,
     agreement: Agreement,
     health: Health,
+    /// Whether the workload enables authentication, and has a user whose rights change.
+    has_users: bool,
     /// IDs of members that have detected their removal.
     removed_members: BTreeSet<u64>,
     /// Whether data may be lost on a majority, so that a member may refuse to start.
@@ -94,6 +96,7 @@ impl Simulation {
             agreement: Agreement::default(),
             health: Health::default(),
             removed_members: BTreeSet::new(),
+            has_users: false,
             may_refuse: false,
             refusals: BTreeSet::new(),
         }

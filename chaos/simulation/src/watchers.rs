@@ -42,6 +42,8 @@ pub(crate) struct Watcher {
     pub(crate) watched: Arc<Mutex<Watched>>,
     /// Maximum processing time of a message, in milliseconds; 0 for the complete watch.
     pub(crate) slow: u64,
+    /// Whether authentication gets enabled. The etcd API then rejects this client, which is anonymous.
+    pub(crate) has_users: bool,
 }
 
 type Updates = BoxStream<'static, Result<Update, End>>;
@@ -68,7 +70,7 @@ impl Watcher {
             let watched = self.watched.lock();
             (watched.range.clone(), watched.prev)
         };
-        let over_etcd_api = self.random.one_in(2);
+        let over_etcd_api = self.random.one_in(2) && !self.has_users;
         let progress_interval = Duration::from_millis(self.random.within(10, 400));
         let watch_options = WatchOptions { range, prev, from, over_etcd_api, progress_interval };
 

@@ -38,12 +38,22 @@ pub struct Outcome {
 
 /// Simulates a seed. With `prints_trace`, the trace is printed.
 pub fn simulate(seed: u64, prints_trace: bool) -> Outcome {
+    run(seed, prints_trace, false)
+}
+
+/// Like [`simulate`], with authentication and a user whose rights change.
+pub fn simulate_with_users(seed: u64, prints_trace: bool) -> Outcome {
+    run(seed, prints_trace, true)
+}
+
+fn run(seed: u64, prints_trace: bool, has_users: bool) -> Outcome {
     let mut random = Random::new(seed);
     let _simulated = executor::simulate(random.number());
     panics::capture();
 
     let mut outcome = Outcome { seed, ..Outcome::default() };
     let mut simulation = Simulation::new(random, prints_trace);
+    simulation.has_users = has_users;
     simulation.start_members();
     let history = simulation.run_workload(FIRST_REVISION, FAULTS_DURATION, &mut outcome);
 
@@ -70,6 +80,9 @@ impl Simulation {
 
         for (sum, calls) in outcome.calls.iter_mut().zip(workload.records.counts.all()) {
             *sum += calls;
+        }
+        for verdict in workload.records.accesses.lock().iter().filter_map(|access| access.verdict) {
+            self.count(if verdict.is_ok() { "UserAllowed" } else { "UserDenied" });
         }
         if !self.violations.is_empty() {
             return None;

@@ -56,6 +56,14 @@ impl Simulation {
         let prober = self.client(CLIENTS, pause, &workload);
         workload.tasks.spawn_on(prober.probe(), self.clients.handle());
 
+        if self.has_users {
+            for number in CLIENTS + 1..=CLIENTS + 2 {
+                workload.records.running_clients.fetch_add(1, Ordering::Relaxed);
+                let user = self.client(number, 500, &workload);
+                workload.tasks.spawn_on(user.work_as_user(), self.clients.handle());
+            }
+        }
+
         let from = Revision::new(revision).next();
         self.start_watch(&mut workload, Watched::new(KeyRange::prefix("/"), false), from, 0);
         self.start_watch(&mut workload, Watched::new(KeyRange::prefix("/"), true), from, 300);
@@ -83,6 +91,7 @@ impl Simulation {
             records: Arc::clone(&workload.records),
             watched,
             slow,
+            has_users: self.has_users,
         };
         workload.tasks.spawn_on(watcher.work(from), self.clients.handle());
     }
