@@ -44,11 +44,25 @@ async fn a_full_tenant_can_clean_up_and_stops_nobody_else() {
     assert!(!fits(&blue, "/blue/large", 91_000).await && fits(&blue, "/blue/large", 89_000).await);
     assert!(!fits(&blue, "/blue/leases/a", 12_000).await && fits(&blue, "/blue/leases/a", 10_000).await);
 
-    // The history is then more than twice the limit, until a compaction.
+    // With its history, the tenant would exceed three times its limit, until a compaction.
     blue.delete_range(delete("/blue/large")).await.unwrap();
-    assert!(!fits(&blue, "/blue/new", 2000).await && fits(&blue, "/blue/leases/a", 100).await);
+    assert!(!fits(&blue, "/blue/new", 65_000).await && fits(&blue, "/blue/leases/a", 100).await);
     compact(node, node.revision()).await;
-    assert!(fits(&blue, "/blue/new", 2000).await);
+    assert!(fits(&blue, "/blue/new", 65_000).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_small_transaction_of_a_tenant_cannot_read_much() {
+    let members = with_users(Members::start_single().await).await;
+    let [blue, green] = ["blue", "green"].map(|name| members.node(0).for_user(name.into()));
+    assert!(fits(&blue, "/blue/large", 1 << 20).await);
+
+    let reads = txn(vec![RequestRange(get("/blue/large")); 9]);
+    for request in [txn([RequestTxn(reads.clone())]), reads] {
+        assert_eq!(blue.txn(request.clone()).await.err(), Some(Error::TooLarge.into()));
+        assert_eq!(green.txn(request.clone()).await.err(), Some(AuthError::PermissionDenied.into()));
+        members.node(0).txn(request).await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -106,7 +120,7 @@ async fn a_lease_belongs_to_its_tenant_before_it_has_keys() {
     let members = with_users(Members::start_single().await).await;
     let id = members.node(0).for_user("green".into()).lease_grant(100_000, 0).await.unwrap().0;
 
-    for name in ["blue", "green"] {
+    for name in ["nobody", "blue", "green"] {
         let node = members.node(0).for_user(name.into());
         for error in [
             node.lease_grant(100_000, id ^ 1).await.err(),
