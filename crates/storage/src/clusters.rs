@@ -323,6 +323,10 @@ impl Storage for Switchable {
         Box::pin(async move { self.current().status().await })
     }
 
+    fn auth(&self) -> StorageFuture<'_, crate::AuthReport> {
+        Box::pin(async move { self.current().auth().await })
+    }
+
     fn members(&self) -> StorageFuture<'_, Vec<MemberStatus>> {
         Box::pin(async move { self.current().members().await })
     }

@@ -69,6 +69,17 @@ impl Error {
         matches!(self, Error::NotApplied(_))
     }
 
+    /// Whether the client has no user, or its user lacks a permission. Every member would respond in the same way.
+    pub fn is_denied(&self) -> bool {
+        const DENIALS: [&str; 3] = [
+            "etcdserver: permission denied",
+            "etcdserver: user name is empty",
+            "etcdserver: user name not found",
+        ];
+        // A rejected watch has the gRPC code before the text.
+        matches!(self, Error::NotApplied(Reason::Unavailable(text)) if DENIALS.iter().any(|end| text.ends_with(end)))
+    }
+
     /// Whether the request may have been applied in spite of the error.
     pub fn may_have_applied(&self) -> bool {
         matches!(self, Error::Unknown(_))

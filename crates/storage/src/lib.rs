@@ -35,7 +35,7 @@ pub use lease::{Lease, LeaseId, LeaseTimeToLive};
 pub use limits::Limits;
 pub use range::{Consistency, FIRST_PAGE_KEYS, RangeRequest, RangeResponse, Select, read_pages};
 pub use revision::Revision;
-pub use status::{MemberStatus, Status};
+pub use status::{AuthReport, MemberStatus, Status};
 pub use storage::{ScanStream, Storage, StorageFuture, WatchStream};
 pub use txn::{Compare, Op, OpResponse, Relation, Target, Txn, TxnResponse};
 pub use value::{KeyValue, Payload};

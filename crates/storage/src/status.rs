@@ -1,8 +1,18 @@
-//! Status of a storage member.
+//! Status of a storage member, and the users of its cluster.
 
 use std::borrow::Cow;
 
 use crate::Revision;
+use pintle_wire::pintle::tenants::AuthState;
+
+/// What a client can find out about the users, roles and tenants of a cluster.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct AuthReport {
+    /// A client without the role `root` gets only `enabled`, and no users.
+    pub state: AuthState,
+    /// False for such a client, and for etcd, which does not tell the hashes of passwords.
+    pub is_complete: bool,
+}
 
 /// Member that a client knows of.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -118,6 +118,11 @@ pub trait Storage: Send + Sync + 'static {
     /// Status of the member that responds.
     fn status(&self) -> StorageFuture<'_, Status>;
 
+    /// The current users, roles and tenants. Storage that can have some must implement this, or its archive lacks them.
+    fn auth(&self) -> StorageFuture<'_, crate::AuthReport> {
+        Box::pin(async { Ok(crate::AuthReport::default()) })
+    }
+
     /// Waits until storage turns out to have gone back in time, or to be another cluster. From then on all
     /// requests fail, and nothing that was read before is valid. Returns a client of the storage as it is
     /// now.

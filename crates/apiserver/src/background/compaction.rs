@@ -27,6 +27,8 @@ const COMPACT_REV_KEY: Bytes = Bytes::from_static(b"compact_rev_key");
 
 /// Interval at which the shared key is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(15);
+/// Further delay for a server that may not read the key, such as that of a tenant.
+const DENIED_POLL_DELAY: Duration = Duration::from_secs(3600);
 
 /// Compacts each storage cluster by its own key and revisions.
 pub(super) async fn run(server: Arc<Server>) {
@@ -61,6 +63,7 @@ async fn compact_every(
     compacted: impl Fn(Revision),
 ) {
     let mut compactor = Compactor::default();
+    let mut was_denied = false;
     loop {
         tokio::time::sleep(interval).await;
 
@@ -71,6 +74,12 @@ async fn compact_every(
             }
             Ok(None) => {
                 tracing::debug!("storage history not compacted: first interval, or done by another client")
+            }
+            // A tenant leaves the compaction to storage. It goes on asking, because its rights may change.
+            Err(error) if error.is_denied() => {
+                if !std::mem::replace(&mut was_denied, true) {
+                    tracing::info!(%cluster, "this server's storage user may not compact; storage has to compact by itself");
+                }
             }
             // The next compaction covers this one.
             Err(error) => {
@@ -97,6 +106,7 @@ async fn poll_compacted(storage: &dyn Storage, compacted: impl Fn(Revision)) {
                 let revision = value.and_then(|bytes| std::str::from_utf8(bytes).ok()?.parse().ok());
                 compacted(Revision::new(revision.unwrap_or_default()));
             }
+            Err(error) if error.is_denied() => tokio::time::sleep(DENIED_POLL_DELAY).await,
             Err(error) => tracing::debug!(%error, "compacted revision not read; retrying"),
         }
     }
@@ -300,7 +310,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn server_without_access_to_the_key_does_not_compact() {
-        let storage = Rejecting::with(Error::NotApplied(Reason::Unavailable("permission denied".into())));
+        let storage =
+            Rejecting::with(Error::NotApplied(Reason::Unavailable("etcdserver: permission denied".into())));
         let old = write(&storage.memory).await;
         write(&storage.memory).await;
 

@@ -6,7 +6,7 @@ use super::transport::Transport;
 use futures_util::future::BoxFuture;
 use hyper::client::conn::http2::Builder;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use pintle_tls::{ClientFiles, ClientTls, ServerTls};
+use pintle_tls::{Certificate, ClientFiles, ClientTls, ServerTls};
 use std::fmt::Debug;
 use std::io;
 use std::pin::Pin;
@@ -94,6 +94,15 @@ impl MemberTls {
     #[must_use]
     pub fn with_revocations(self, listener: Option<ServerTls>) -> MemberTls {
         MemberTls { listener, ..self }
+    }
+
+    /// The common name in the certificate of an `https://` endpoint. `None` unless it presents a trusted one.
+    pub async fn common_name(&self, endpoint: &Endpoint) -> Option<String> {
+        let EndpointTarget::Tcp { host, port, tls: true } = &endpoint.target else { return None };
+        let socket = TcpStream::connect((&**host, *port)).await.ok()?;
+        let stream = self.client.connect(host, socket).await.ok()?;
+        let leaf = stream.get_ref().1.peer_certificates()?.first()?.clone();
+        Some(Certificate::parse(leaf).ok()?.subject().common_name.clone())
     }
 
     pub(super) async fn connect(

@@ -5,7 +5,7 @@ use std::error::Error;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use http::{Request, Response};
+use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::SendRequest;
 use tonic::body::Body;
@@ -16,7 +16,10 @@ use crate::trace;
 
 /// HTTP/2 connection. Clones share it.
 #[derive(Clone)]
-pub struct Transport(SendRequest<Body>);
+pub struct Transport {
+    connection: SendRequest<Body>,
+    token: Option<HeaderValue>,
+}
 
 /// Why a request failed below gRPC.
 #[derive(Debug, thiserror::Error)]
@@ -38,12 +41,18 @@ pub enum TransportError {
 impl Transport {
     /// Uses an open connection.
     pub fn new(connection: SendRequest<Body>) -> Transport {
-        Transport(connection)
+        Transport { connection, token: None }
+    }
+
+    /// Sends the token of a login with each request.
+    #[must_use]
+    pub fn with_token(self, token: HeaderValue) -> Transport {
+        Transport { token: Some(token), ..self }
     }
 
     /// Whether the connection is closed.
     pub fn is_closed(&self) -> bool {
-        self.0.is_closed()
+        self.connection.is_closed()
     }
 }
 
@@ -71,8 +80,11 @@ impl Service<Request<Body>> for Transport {
             rpc.method = method,
         );
         trace::inject(&span, request.headers_mut());
+        if let Some(token) = &self.token {
+            request.headers_mut().insert("token", token.clone());
+        }
 
-        let response = self.0.try_send_request(request);
+        let response = self.connection.try_send_request(request);
         let response = async move {
             response.await.map_err(|mut failed| {
                 // hyper only returns a request that it has not begun to send.

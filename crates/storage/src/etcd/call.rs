@@ -198,7 +198,7 @@ impl Attempts {
         self.tried.insert(member);
         // Only reads fail with `NoSpace` here: this member can't receive the entries that they have to see.
         let had_no_effect = failed.error.may_retry() || failed.error == Error::NoSpace;
-        if !had_no_effect || Instant::now() >= self.deadline {
+        if !had_no_effect || failed.error.is_denied() || Instant::now() >= self.deadline {
             return Err(failed);
         }
 

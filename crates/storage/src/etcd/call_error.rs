@@ -162,6 +162,7 @@ fn certain_error(text: &str) -> Option<Error> {
         "etcdserver: no leader" | "etcdserver: not leader" => Error::NotApplied(Reason::NoLeader),
         // Dropped by Raft, during a leadership transfer or with too many uncommitted entries.
         PROPOSAL_DROPPED => Error::NotApplied(Reason::Unavailable(text.into())),
+        "pintle: the tenant has too many leases" => Error::NotApplied(Reason::Unavailable(text.into())),
         // Not supported by this member.
         "etcdserver: not capable" | "etcdserver: rpc not supported for learner" => {
             Error::NotApplied(Reason::Unavailable(text.into()))

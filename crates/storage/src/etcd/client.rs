@@ -137,6 +137,10 @@ impl Storage for Etcd {
         Box::pin(self.fetch_status())
     }
 
+    fn auth(&self) -> StorageFuture<'_, crate::AuthReport> {
+        Box::pin(self.fetch_auth())
+    }
+
     fn replaced(&self) -> BoxFuture<'_, Arc<dyn Storage>> {
         Box::pin(async {
             self.pool.continuity.broken().await;

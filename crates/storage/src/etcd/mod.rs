@@ -24,6 +24,7 @@
 //!
 //! **Progress notifications** are not requested from versions with [unreliable ones](progress_is_trusted).
 
+mod auth;
 mod call;
 mod call_error;
 mod client;

@@ -208,7 +208,7 @@ impl Pool {
 
     /// Marks the member as suspect if the error suggests it.
     pub(in crate::etcd) fn record_error(&self, session: &Session, error: &Error) {
-        if matches!(error, Error::NotApplied(_) | Error::Unknown(_) | Error::NoSpace) {
+        if matches!(error, Error::NotApplied(_) | Error::Unknown(_) | Error::NoSpace) && !error.is_denied() {
             self.members[session.member].suspect();
         }
     }

@@ -7,11 +7,13 @@ use crate::etcd::client::Options;
 use http::Uri;
 use parking_lot::Mutex;
 use pintle_wire::etcdserverpb::StatusRequest;
+use pintle_wire::etcdserverpb::auth_client::AuthClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
 use pintle_wire::pintle::scan::scan_client::ScanClient;
+use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -47,6 +49,8 @@ pub(in crate::etcd) struct Session {
     pub(in crate::etcd) watch: WatchClient<Transport>,
     pub(in crate::etcd) maintenance: MaintenanceClient<Transport>,
     pub(in crate::etcd) scan: ScanClient<Transport>,
+    pub(in crate::etcd) auth: AuthClient<Transport>,
+    pub(in crate::etcd) tenants: TenantsClient<Transport>,
     pub(in crate::etcd) calls: Arc<CallStream>,
     /// Whether the member's progress notifications are reliable.
     pub(in crate::etcd) progress: bool,
@@ -74,6 +78,9 @@ impl Session {
                 .max_decoding_message_size(size_max),
             maintenance: MaintenanceClient::with_origin(transport.clone(), origin.clone()),
             scan: ScanClient::with_origin(transport.clone(), origin.clone())
+                .max_decoding_message_size(size_max),
+            auth: AuthClient::with_origin(transport.clone(), origin.clone()),
+            tenants: TenantsClient::with_origin(transport.clone(), origin.clone())
                 .max_decoding_message_size(size_max),
             calls: Arc::default(),
             progress,
