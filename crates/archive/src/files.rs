@@ -13,7 +13,7 @@
 use crate::bucket::{self, Bucket};
 use crate::error::{Damage, Error, Result};
 use crate::format::{Compressed, Record, Segment};
-use crate::keys::{File, Keys};
+use crate::keys::{FORMAT, File, Keys};
 use crate::summary::{Node, Summary};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
@@ -130,10 +130,19 @@ impl Archive {
         name: String,
         encode: impl FnOnce() -> io::Result<Vec<u8>> + Send + 'static,
     ) -> Result<Created> {
+        self.create_in_format(name, FORMAT, encode).await
+    }
+
+    pub(crate) async fn create_in_format(
+        &self,
+        name: String,
+        format: u32,
+        encode: impl FnOnce() -> io::Result<Vec<u8>> + Send + 'static,
+    ) -> Result<Created> {
         let keys = self.keys();
         let key_id = keys.ids().swap_remove(0);
         let own_name = name.clone();
-        let (id, file) = blocking(move || Ok(keys.encrypt(&own_name, encode()?))).await?;
+        let (id, file) = blocking(move || Ok(keys.encrypt(&own_name, format, encode()?))).await?;
 
         let size = file.len() as u64;
         let is_new = self.bucket.put_if_absent(&name, file).await?;

@@ -15,8 +15,10 @@ use bytes::{Buf, Bytes};
 use std::path::{Path, PathBuf};
 
 const MAGIC: &[u8] = b"PINTLEAR";
-/// Version of all files. Raise it for each change that an earlier release must not ignore.
-const FORMAT: u32 = 1;
+/// Version of the files. Add one for each change that an earlier release must not ignore.
+pub(crate) const FORMAT: u32 = 1;
+/// Version of the segments whose manifest has users. An earlier release would restore them as storage that is open.
+pub(crate) const FORMAT_WITH_USERS: u32 = 2;
 const KEY_BYTES: usize = 32;
 const KEY_ID_BYTES: usize = 8;
 const SALT_BYTES: usize = 32;
@@ -73,10 +75,10 @@ impl Keys {
     }
 
     /// Returns the ID and the bytes of a new file.
-    pub(crate) fn encrypt(&self, name: &str, mut content: Vec<u8>) -> (String, Vec<u8>) {
+    pub(crate) fn encrypt(&self, name: &str, format: u32, mut content: Vec<u8>) -> (String, Vec<u8>) {
         let key = &self.keys[0];
         let salt = random::<SALT_BYTES>();
-        let mut file = [MAGIC, &FORMAT.to_le_bytes()[..], &key_id(key)[..], &salt[..]].concat();
+        let mut file = [MAGIC, &format.to_le_bytes()[..], &key_id(key)[..], &salt[..]].concat();
         let checksum = crc32c::crc32c(&file);
         file.extend_from_slice(&checksum.to_le_bytes());
 
@@ -99,7 +101,7 @@ impl Keys {
 
         let mut fields = &fields[MAGIC.len()..];
         let format = fields.get_u32_le();
-        if format != FORMAT {
+        if !(FORMAT..=FORMAT_WITH_USERS).contains(&format) {
             return Err(Error::UnknownFormat { file: name.to_owned(), format });
         }
 
@@ -147,7 +149,7 @@ mod tests {
     fn file_opens_only_unchanged_under_its_name_and_with_its_key() {
         let old = Keys::generate();
         let new = Keys::generate();
-        let (_, file) = Keys::parse(&old).unwrap().encrypt("a", b"secret".to_vec());
+        let (_, file) = Keys::parse(&old).unwrap().encrypt("a", FORMAT, b"secret".to_vec());
         let both = Keys::parse(&format!("\u{feff}{new}{old}")).unwrap();
 
         assert_eq!(both.decrypt("a", &file).unwrap().content, "secret");
@@ -165,12 +167,8 @@ mod tests {
     #[test]
     fn later_format_is_not_taken_for_damage() {
         let keys = Keys::parse(&Keys::generate()).unwrap();
-        let (_, mut file) = keys.encrypt("a", Vec::new());
+        let (_, file) = keys.encrypt("a", 3, Vec::new());
 
-        file[MAGIC.len()] = 2;
-        let checksum = crc32c::crc32c(&file[..PREAMBLE_BYTES - 4]);
-        file[PREAMBLE_BYTES - 4..PREAMBLE_BYTES].copy_from_slice(&checksum.to_le_bytes());
-
-        assert!(matches!(keys.decrypt("a", &file), Err(Error::UnknownFormat { format: 2, .. })));
+        assert!(matches!(keys.decrypt("a", &file), Err(Error::UnknownFormat { format: 3, .. })));
     }
 }

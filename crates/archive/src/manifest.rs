@@ -4,7 +4,11 @@
 //! The names of these fields are part of the format.
 
 use crate::time::Timestamp;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use pintle_encryption::KeyName;
+use pintle_wire::pintle::tenants::AuthState;
+use prost::Message;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -68,6 +72,23 @@ pub struct Span {
     pub(crate) began: u64,
     /// Oldest first, and at least one.
     pub(crate) snapshots: Vec<Snapshot>,
+    /// The users at its end. `None` if it has never had any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) users: Option<Users>,
+}
+
+/// Users, roles and tenants: an [`AuthState`] in base64. The default has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Users(String);
+
+impl Users {
+    pub(crate) fn encode(state: &AuthState) -> Users {
+        Users(STANDARD.encode(state.encode_to_vec()))
+    }
+
+    pub(crate) fn decode(&self) -> Option<AuthState> {
+        AuthState::decode(&STANDARD.decode(&self.0).ok()?[..]).ok()
+    }
 }
 
 /// A jump of the archiver's clock between two segments. The archive can't know which of the two times was right.

@@ -10,3 +10,4 @@ mod keys;
 mod members;
 mod purge;
 mod rotation;
+mod tenants;

@@ -183,12 +183,15 @@ async fn users_of_etcd_are_reported(installation: &Installation) {
     etcdctl("user grant-role root root").await;
 
     let ended = installation.preflight(&[], &[]).await;
-    assert!(ended.stdout.contains("(users: 1, roles: 1)"), "{ended:#?}");
+    assert!(ended.stdout.contains("(users: 1, roles: 1, tenants: 0)"), "{ended:#?}");
 
     etcdctl("auth enable").await;
     etcdctl(&format!("--user=root:{SECRET} snapshot save enabled.db")).await;
-    let report = report(&installation.preflight(&["--snapshot=enabled.db", "--output=json"], &[]).await);
-    assert_messages(&report, "warning", &["enabled.db has authentication enabled (users: 1, roles: 1)"]);
+    let text = installation.preflight(&["--snapshot=enabled.db"], &[]).await.stdout;
+    assert!(
+        text.contains("enabled.db has authentication enabled (users: 1, roles: 1, tenants: 0)"),
+        "{text}"
+    );
 
     // The certificate names no user of etcd.
     let ended = installation.preflight(&["--allow-warnings"], &[]).await;

@@ -1,10 +1,11 @@
 //! Migration of data from etcd, with its revisions, and back; etcd's data directory itself is rejected.
 
-use crate::support::{all_keys, etcdctl_command, has_etcdctl, put, run};
+use crate::support::{all_keys, put, run};
 use pintle_storage::etcd::{Etcd as Client, Options};
 use pintle_storage::{Op, Storage, Txn};
+use pintle_testkit::eventually;
 use pintle_tests::member::{Plan, ctl, start_single};
-use pintle_tests::{Apiserver, Directory, Etcd, pintle, program};
+use pintle_tests::{Apiserver, Directory, Etcd, pintle};
 use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
@@ -138,38 +139,60 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
-    if !Etcd::is_installed() || !has_etcdctl().await {
+async fn users_migrate_from_etcd_and_back_unless_they_are_discarded() {
+    if !Etcd::is_installed() || !Etcd::can_be_restored() {
         return;
     }
 
     let directory = Directory::new();
     let file = |name: &str| directory.path().join(name).display().to_string();
-    let etcd = Etcd::start();
-    connect(&etcd).await;
-    let etcdctl = async |line: &str| {
-        let mut command = etcdctl_command();
-        command.args(["--command-timeout=60s", "--dial-timeout=60s"]);
-        command.args(["--endpoints", &etcd.url()]).args(line.split(' '));
-        program::run(command, "", Duration::from_secs(120)).await.assert_success();
+    let at = async |url: &str, line: &str| {
+        ctl(&["--endpoints", url].into_iter().chain(line.split(' ')).collect::<Vec<_>>()).await
+    };
+    let check_and_save = async |url: &str, name: &str| {
+        eventually!(every = Duration::from_millis(200), {
+            let ended = at(url, "--user alice:secret get /a/key").await;
+            if ended.code == Some(0) { Ok(()) } else { Err(ended.stderr) }
+        })
+        .await;
+        at(url, "--user alice:secret put /a/key value").await.assert_failure("permission denied");
+        at(url, "--user alice:wrong get /a/key").await.assert_failure("authentication failed");
+        at(url, "get /a/key").await.assert_failure("user name is empty");
+        at(url, &format!("--user root:password snapshot save {}", file(name))).await.assert_success();
     };
 
-    etcdctl("user add root:password").await;
-    etcdctl("role add root").await;
-    etcdctl("role add reader").await;
-    etcdctl("user grant-role root root").await;
-    etcdctl(&format!("snapshot save {}", file("disabled.db"))).await;
-    etcdctl("auth enable").await;
-    etcdctl(&format!("--user root:password snapshot save {}", file("enabled.db"))).await;
-
-    let restore = ["snapshot", "restore", &file("enabled.db"), "--data-dir", &file("enabled")];
-    ctl(&restore).await.assert_failure("authentication enabled (users: 1, roles: 2)");
-    assert!(!directory.path().join("enabled").exists());
-
-    let discarded = ctl(&[&restore[..], &["--discard-auth"]].concat()).await;
-    let disabled = ctl(&["snapshot", "restore", &file("disabled.db"), "--data-dir", &file("disabled")]).await;
-    for ended in [discarded, disabled] {
-        assert!(ended.stderr.contains("users (1) and roles (2) of etcd were not restored"), "{ended:#?}");
-        ended.assert_success();
+    let etcd = Etcd::start();
+    connect(&etcd).await;
+    for line in [
+        "user add root:password",
+        "user add alice:secret",
+        "role add reader",
+        "role grant-permission reader read /a/ --prefix",
+        "user grant-role alice reader",
+        "auth enable",
+    ] {
+        at(&etcd.url(), line).await.assert_success();
     }
+    check_and_save(&etcd.url(), "etcd.db").await;
+
+    let restore = async |backup: &str, name: &str, flags: &str| {
+        let plan = Plan::new(1, name);
+        let restore = format!("snapshot restore {} --data-dir {} --name member-0", file(backup), file(name));
+        let cluster =
+            format!("--initial-cluster-token {name} --initial-advertise-peer-urls {}", plan.peers[0]);
+        let notes = plan.ctl(&format!("{restore} {cluster} {flags}")).await.stderr;
+        (plan.start(0, &directory.path().join(name)), plan, notes)
+    };
+    let (_member, plan, notes) = restore("etcd.db", "closed", "").await;
+    assert!(notes.contains("authentication enabled (users: 2, roles: 2, tenants: 0)"), "{notes}");
+    check_and_save(&plan.clients[0], "pintle.db").await;
+
+    ctl(&["snapshot", "export", &file("pintle.db"), &file("back.db")]).await.assert_success();
+    let etcd = Etcd::restored(&directory.path().join("back.db"));
+    check_and_save(&etcd.url(), "last.db").await;
+
+    let (_member, plan, notes) = restore("last.db", "open", "--discard-auth").await;
+    assert!(notes.contains("users and roles were not restored"), "{notes}");
+    plan.healthy().await;
+    assert_eq!(plan.ctl("user list").await.assert_success(), "");
 }

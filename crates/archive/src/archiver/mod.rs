@@ -5,6 +5,7 @@
 //! resume       compares the archive with storage; after a gap or a restore, begins a span with a snapshot
 //!   > session  watches all keys, and creates segments
 //! maintenance  takes snapshots, writes summaries, deletes what retention has dropped
+//! users        reads the users, roles and tenants for the next segment
 //! watch_keys   reads the file of keys again, so that a new key needs no restart
 //! ```
 //! After a failure it drops its watch and begins again at `resume`. So the history of storage is its only buffer,
@@ -19,12 +20,13 @@ mod resume;
 mod session;
 mod snapshot;
 mod summarize;
+mod users;
 
 pub use measure::describe_metrics;
 
 use crate::error::{Error, Result};
 use crate::files::Archive;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, Users};
 use crate::refusal::Refusal;
 use clock::{Clock, Offset};
 use futures_util::future::BoxFuture;
@@ -89,6 +91,10 @@ struct Handover {
     newest: u64,
     /// ID of the last segment that this process has written, also for storage that was replaced since.
     own_segment: String,
+    /// The users as they were last read, until the archive is known to have them.
+    users: Option<Users>,
+    /// Whether storage has denied that read.
+    is_denied_users: bool,
 }
 
 /// Archives `storage` until `stop`, and then writes a last segment. It logs failures, and tries again.
@@ -124,6 +130,7 @@ pub fn run(
                 never = archiver.mark_times() => match never {},
                 never = archiver.send_heartbeats() => match never {},
                 never = archiver.maintain() => match never {},
+                never = archiver.poll_users() => match never {},
                 never = archiver.watch_keys() => match never {},
                 replacement = archiver.storage.replaced() => replacement,
                 () = stop_timeout(&stop) => {

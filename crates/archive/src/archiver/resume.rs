@@ -8,7 +8,8 @@ use super::{Archiver, measure};
 use crate::error::{Error, Result};
 use crate::files::{HEARTBEATS, segment_name};
 use crate::format::{Head, Record, Segment};
-use crate::manifest::{Manifest, Position, Span};
+use crate::keys::{FORMAT, FORMAT_WITH_USERS};
+use crate::manifest::{Manifest, Position, Span, Users};
 use crate::tip::{Evidence, Tip};
 use pintle_sources::Sources;
 use pintle_storage::{Error as StorageError, KeyRange, RangeRequest, Revision};
@@ -32,7 +33,11 @@ impl Archiver {
     /// Returns the segment to continue. `skipped_after` is a revision whose successor a watch has not delivered.
     pub(super) async fn resume(&self, skipped_after: Option<u64>) -> Result<Head> {
         self.archive.check_conditional_put().await?;
-        let tip = self.archive.tip(Evidence::All).await?;
+        let mut tip = self.archive.tip(Evidence::All).await?;
+        self.read_users().await?;
+        if let Some(tip) = tip.as_mut().filter(|tip| tip.damage.is_none()) {
+            self.record_denial(tip).await?;
+        }
         let cluster = self.storage.status().await?.cluster;
 
         let newest = self.handover.lock().newest;
@@ -170,6 +175,7 @@ impl Archiver {
             clock_jumps: Vec::new(),
             began: sequence,
             snapshots: Vec::new(),
+            users: self.handover.lock().users.take().filter(|users| *users != Users::default()),
         });
         self.handover.lock().offset = offset;
         manifest.witness = proposal.witness.clone();
@@ -188,7 +194,9 @@ impl Archiver {
         let seen = Instant::now();
         let encoded = manifest.clone();
         let encode = move || Segment::encode(&encoded, &records);
-        let created = self.archive.create(segment_name(last.sequence), encode).await?;
+        let has_users = manifest.spans.iter().any(|span| span.users.is_some());
+        let format = if has_users { FORMAT_WITH_USERS } else { FORMAT };
+        let created = self.archive.create_in_format(segment_name(last.sequence), format, encode).await?;
         if !created.is_new {
             return Ok(None);
         }

@@ -8,7 +8,7 @@ use super::snapshot::Proposal;
 use super::{Archiver, leases, measure};
 use crate::error::{Error, Result};
 use crate::format::{BATCH_BYTES, Head, Record, add_key_names};
-use crate::manifest::{Manifest, Span, Witness};
+use crate::manifest::{Manifest, Span, Users, Witness};
 use futures_util::StreamExt;
 use pintle_retry::Backoff;
 use pintle_storage::{Error as StorageError, KeyRange, Revision, WatchRequest, WatchStream, WatchUpdate};
@@ -73,9 +73,20 @@ impl<'a> Session<'a> {
             received?;
         }
 
+        if !matches!(timeout(STORAGE_TIMEOUT, archiver.read_users()).await, Ok(Ok(_))) {
+            tracing::warn!("reading the users for the last segment failed; keeping the former ones");
+        }
         let caught_up = timeout(STORAGE_TIMEOUT, self.receive_current()).await;
         self.write(Urgency::Now).await?;
         caught_up.unwrap_or(Ok(()))
+    }
+
+    /// The users that were last read, unless the archive has them.
+    fn changed_users(&self) -> Option<Users> {
+        let archived = self.head.manifest.span().users.clone().unwrap_or_default();
+        let mut handover = self.archiver.handover.lock();
+        handover.users.take_if(|users| *users == archived);
+        handover.users.clone()
     }
 
     async fn receive_current(&mut self) -> Result<()> {
@@ -146,6 +157,10 @@ impl<'a> Session<'a> {
             if segment.head.manifest.span().began != self.head.manifest.span().began {
                 return Err(Error::Conflict);
             }
+            // What this archiver has read may be older.
+            if segment.head.manifest.span().users != self.head.manifest.span().users {
+                self.archiver.handover.lock().users = None;
+            }
             measure::observe(&segment.head.manifest);
             self.advance(segment.head);
 
@@ -177,7 +192,10 @@ impl<'a> Session<'a> {
         let idle = complete_until.map(|time| offset.label(time).since(span.complete_until));
 
         let is_idle_for_long = idle > Some(self.archiver.settings.interval * idle_intervals);
-        !self.pending.is_empty() || is_idle_for_long || self.has_clock_jumped(offset)
+        !self.pending.is_empty()
+            || is_idle_for_long
+            || self.changed_users().is_some()
+            || self.has_clock_jumped(offset)
     }
 
     /// Whether this clock has jumped since the last segment, or is behind the clock that has labelled it.
@@ -230,6 +248,9 @@ impl<'a> Session<'a> {
         let records = self.labelled_records(manifest.span_mut(), offset);
         let last = manifest.span().last;
 
+        if let Some(users) = self.changed_users() {
+            manifest.span_mut().users = Some(users);
+        }
         if let Some(put) = self.pending.iter().rfind(|record| !record.is_deletion()) {
             manifest.witness = Some(Witness::of(put, put.revision));
         }

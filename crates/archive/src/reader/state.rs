@@ -5,12 +5,13 @@ use super::search::{Order, Search};
 use super::verify::check_link;
 use super::{Progress, Reader};
 use crate::error::{Damage, Error, Result};
-use crate::files::records;
+use crate::files::{records, segment_name};
 use crate::format::{Head, Record};
-use crate::manifest::{Moment, Position, Snapshot};
+use crate::manifest::{Moment, Position, Snapshot, Span};
 use crate::summary::Selection;
 use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::TryStreamExt;
+use pintle_wire::pintle::tenants::AuthState;
 use std::collections::HashSet;
 use std::io;
 
@@ -81,6 +82,34 @@ impl Reader {
             }
             other => other,
         }
+    }
+
+    /// The users, roles and tenants for a restore of a moment. They are the newest of its timeline, so that a revoked
+    /// right stays revoked. If those leave storage open, the users of a later timeline or of the moment may close it.
+    ///
+    /// # Errors
+    /// [`Error::Damaged`], or an error of the bucket.
+    pub async fn users(&self, moment: &Moment) -> Result<AuthState> {
+        let decode = |span: &Span| {
+            let state = span.users.clone().unwrap_or_default().decode();
+            state.ok_or_else(|| Damage::new(&segment_name(span.last.sequence), "has malformed users"))
+        };
+        let spans = self.spans();
+        let own = spans.iter().rposition(|span| span.timeline == moment.timeline).ok_or(Error::Empty)?;
+
+        for span in std::iter::once(&spans[own]).chain(spans[own + 1..].iter().rev()) {
+            let state = decode(span)?;
+            if state.enabled {
+                return Ok(state);
+            }
+        }
+        if spans.iter().any(|span| span.users.is_some()) {
+            let state = decode(self.segment(moment.position.sequence).await?.head.manifest.span())?;
+            if state.enabled {
+                return Ok(state);
+            }
+        }
+        Ok(decode(&spans[own])?)
     }
 
     async fn merge(&self, merge: &mut Merge<'_>, position: Position) -> Result<Vec<Damage>> {

@@ -82,6 +82,31 @@ impl Authority {
         Ok(Authority { directory: directory.to_owned(), renewal, certificate: pem, issuer })
     }
 
+    /// Reads an existing CA, which is to issue certificates into `directory`.
+    ///
+    /// # Errors
+    /// If the files can't be read, or don't belong together; `help` is the hint of the error.
+    pub fn load(certificate: &Path, key: &Path, directory: &Path, help: &str) -> Result<Authority, Failure> {
+        let read = |path| std::fs::read_to_string(path).map_err(|error| Failure::file(path, &error, help));
+        let (pem, key_pem) = (read(certificate)?, read(key)?);
+        if !verify::is_ca_with_key(&pem, &key_pem) {
+            let problem = format!(
+                "{} does not begin with the CA whose key is {}",
+                certificate.display(),
+                key.display()
+            );
+            return Err(Failure::with_help(problem, help));
+        }
+
+        let issuer = Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&key_pem)?)?;
+        Ok(Authority {
+            directory: directory.to_owned(),
+            renewal: Renewal::IfNeeded,
+            certificate: pem,
+            issuer,
+        })
+    }
+
     /// CA certificate in PEM.
     pub fn certificate(&self) -> &str {
         &self.certificate

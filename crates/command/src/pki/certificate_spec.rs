@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateSpec {
     /// Common name (CN): the user name.
-    pub common_name: &'static str,
+    pub common_name: String,
     /// Organization (O): the group.
     pub organization: Option<&'static str>,
     /// DNS names of a server; empty for a client.
@@ -40,7 +40,7 @@ impl CertificateSpec {
         }
 
         CertificateSpec {
-            common_name: "kube-apiserver",
+            common_name: "kube-apiserver".to_owned(),
             organization: None,
             names: SERVER_NAMES.to_vec(),
             addresses: unique,
@@ -51,7 +51,7 @@ impl CertificateSpec {
     /// Certificate of a storage member on this machine, for its client and peer URLs.
     pub fn member() -> CertificateSpec {
         CertificateSpec {
-            common_name: "pintle-storage",
+            common_name: "pintle-storage".to_owned(),
             organization: None,
             names: vec!["localhost"],
             addresses: vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
@@ -60,12 +60,9 @@ impl CertificateSpec {
     }
 
     /// Client certificate of a user, who may be in a group.
-    pub fn client(
-        common_name: &'static str,
-        organization: impl Into<Option<&'static str>>,
-    ) -> CertificateSpec {
+    pub fn client(common_name: &str, organization: impl Into<Option<&'static str>>) -> CertificateSpec {
         CertificateSpec {
-            common_name,
+            common_name: common_name.to_owned(),
             organization: organization.into(),
             names: Vec::new(),
             addresses: Vec::new(),
@@ -91,7 +88,7 @@ impl CertificateSpec {
         if let Some(organization) = self.organization {
             params.distinguished_name.push(DnType::OrganizationName, organization);
         }
-        params.distinguished_name.push(DnType::CommonName, self.common_name);
+        params.distinguished_name.push(DnType::CommonName, self.common_name.as_str());
 
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = match (self.serves(), self.peer) {

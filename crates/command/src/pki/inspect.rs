@@ -10,6 +10,8 @@ use x509_parser::x509::X509Name;
 pub struct CertificateInfo {
     /// Subject: `O=system:masters, CN=kubernetes-admin`.
     pub subject: String,
+    /// Common name of the subject.
+    pub common_name: String,
     /// Subject of the CA that signed it.
     pub issuer: String,
     /// Whether it is a CA.
@@ -38,6 +40,7 @@ fn info(certificate: &Certificate) -> Result<CertificateInfo, String> {
     let extensions = &certificate.extensions;
     Ok(CertificateInfo {
         subject: name(&certificate.subject_der)?,
+        common_name: certificate.subject.common_name.clone(),
         issuer: name(&certificate.issuer_der)?,
         is_authority: extensions.basic_constraints.is_some_and(|constraints| constraints.is_ca),
         not_before: certificate.not_before,

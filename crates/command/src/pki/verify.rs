@@ -21,6 +21,11 @@ pub(super) fn is_reusable_ca(certificate: &str, key: &str, until: OffsetDateTime
     verified.unwrap_or(false)
 }
 
+/// Whether a certificate is that of a CA with this key. Another CA may have signed it.
+pub(super) fn is_ca_with_key(certificate: &str, key: &str) -> bool {
+    read(certificate, |certificate| certificate.is_ca() && matches_key(key, certificate)).unwrap_or(false)
+}
+
 /// Whether a certificate matches `spec` and its key, is signed by the CA, and does not expire soon.
 pub(super) fn is_reusable_certificate(
     certificate: &str,
@@ -69,7 +74,7 @@ fn has_subject(certificate: &X509Certificate<'_>, spec: &CertificateSpec) -> boo
         IpAddr::V6(address) => alternatives.contains(&GeneralName::IPAddress(&address.octets())),
     };
 
-    name == Some(spec.common_name)
+    name == Some(spec.common_name.as_str())
         && organization == spec.organization
         && spec.names.iter().all(has_name)
         && spec.addresses.iter().all(has_address)

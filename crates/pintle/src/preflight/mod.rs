@@ -9,7 +9,6 @@
 //! The server's own code judges each flag, file and value; nothing is parsed a second time here.
 
 mod dry_run;
-mod etcd_auth;
 mod etcd_flags;
 mod flags;
 mod left_behind;

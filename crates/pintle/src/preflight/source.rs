@@ -1,13 +1,12 @@
 //! Keys and values of one storage cluster, from its members or from a snapshot. This module only reads.
 
-use super::etcd_auth::{self, AuthState};
 use super::progress;
 use super::report::{Area, Report};
 use crate::backend::kine::KINE;
 use crate::options::{StorageBackend, StorageOptions};
 use futures_util::TryStreamExt;
 use pintle_command::etcd::{self, EtcdServers};
-use pintle_raftstore::backup::BackupKeys;
+use pintle_raftstore::backup::{AuthSummary, BackupKeys};
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{KeyRange, RangeRequest, Storage, is_custom_prefix, read_pages};
 use std::collections::BTreeSet;
@@ -169,10 +168,13 @@ impl Source {
     }
 
     /// Whether the etcd has users and roles.
-    pub(super) fn auth(&self) -> Result<AuthState, String> {
+    pub(super) fn auth(&self) -> Result<AuthSummary, String> {
         match self {
-            Source::Etcd { client, servers, runtime } => runtime.block_on(etcd_auth::ask(client, servers)),
-            Source::Snapshot(keys) => Ok(AuthState::from(keys.etcd_auth())),
+            Source::Etcd { client, runtime, .. } => {
+                let report = runtime.block_on(client.auth()).map_err(|error| error.to_string())?;
+                Ok(AuthSummary::from(&report.state))
+            }
+            Source::Snapshot(keys) => Ok(keys.auth),
         }
     }
 }

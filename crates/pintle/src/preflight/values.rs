@@ -141,7 +141,14 @@ fn check_other_content(named: &NamedSource, prefix: &str, report: &mut Report) {
     let unchecked = if report.covers_etcd { Severity::Error } else { Severity::Warning };
 
     match source.auth() {
-        Ok(auth) => auth.report(name, report),
+        Ok(auth) if auth == Default::default() => {}
+        Ok(auth) => {
+            // Only a user with the role `root` may count the users.
+            let is_hidden = auth.enabled && auth.users == 0;
+            let found = if is_hidden { "authentication enabled".to_owned() } else { auth.to_string() };
+            let help = "users, passwords and roles move with a snapshot, which only the role root may save";
+            report.note(Area::Storage, format!("{name} has {found}"), help);
+        }
         Err(error) => {
             let message = format!("can't list the users of {name}: {error}");
             report.add(Finding::new(unchecked, Area::Storage, &message, ASK_ADMINISTRATOR));

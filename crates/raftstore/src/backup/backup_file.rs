@@ -4,8 +4,8 @@
 
 use super::read_only::ReadOnlyFile;
 use super::restore::{RecordFilter, select_records};
-use super::{BackupError, Progress, Stage};
-use crate::etcd_snapshot::{EtcdAuth, EtcdSnapshot, EtcdSnapshotError};
+use super::{AuthSummary, BackupError, Progress, Stage};
+use crate::etcd_snapshot::{EtcdSnapshot, EtcdSnapshotError};
 use crate::files::File;
 use crate::key_index::Record;
 use crate::raft::{Member, members};
@@ -112,11 +112,6 @@ impl BackupFile {
         Ok(BackupFile { path: path.to_owned(), file, etcd: Some(etcd), size, digest, hashed })
     }
 
-    /// Users and roles in a snapshot of etcd. Other backups have none.
-    pub(super) fn etcd_auth(&self) -> EtcdAuth {
-        self.etcd.as_ref().map(|etcd| etcd.auth).unwrap_or_default()
-    }
-
     /// Number of bytes of the file that a visit has passed after records of `record_bytes`.
     pub(super) fn progress(&self, record_bytes: u64) -> u64 {
         // The pages of etcd are not in order, and the records of a snapshot may be compressed.
@@ -208,6 +203,8 @@ pub struct Status {
     pub position: (u64, u64),
     /// Cluster version.
     pub cluster_version: u32,
+    /// Users, roles and tenants.
+    pub auth: AuthSummary,
     /// Members at that entry, by ID.
     pub members: BTreeMap<u64, Member>,
 }
@@ -255,6 +252,7 @@ pub fn status(path: &Path, progress: Progress<'_>) -> Result<Status, BackupError
         hashed: content.hashed,
         position: (position.term, position.index),
         cluster_version: header.metadata.cluster_version,
+        auth: header.metadata.rights.state().into(),
         members,
     })
 }
@@ -268,6 +266,8 @@ pub(super) fn damaged(path: &Path, reason: &str) -> BackupError {
 pub struct BackupKeys {
     content: BackupFile,
     current: RecordFilter,
+    /// Users, roles and tenants.
+    pub auth: AuthSummary,
 }
 
 impl BackupKeys {
@@ -277,13 +277,8 @@ impl BackupKeys {
     /// [`BackupError`], also if the backup is damaged.
     pub fn open(path: &Path, progress: Progress<'_>) -> Result<BackupKeys, BackupError> {
         let content = BackupFile::open(path, progress)?;
-        let (_, current) = select_records(&content, true, progress)?;
-        Ok(BackupKeys { content, current })
-    }
-
-    /// Users and roles, if the file is a snapshot of etcd.
-    pub fn etcd_auth(&self) -> EtcdAuth {
-        self.content.etcd_auth()
+        let (header, current) = select_records(&content, true, progress)?;
+        Ok(BackupKeys { content, current, auth: header.metadata.rights.state().into() })
     }
 
     /// All existing keys, unordered.

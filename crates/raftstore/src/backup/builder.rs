@@ -7,13 +7,16 @@ use super::BackupError;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::records::StateMetadata;
 use crate::snapshots::{SnapshotError, SnapshotHeader, SnapshotWriter};
+use crate::state_machine::auth::Rights;
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
+use pintle_wire::pintle::tenants::AuthState;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// TTL in seconds of a lease whose own is unknown. Most likely it had ended, so its keys should go soon.
 const UNKNOWN_TTL: i64 = 60;
@@ -84,20 +87,17 @@ impl BackupBuilder {
     ///
     /// # Errors
     /// [`BackupError`].
-    pub fn finish(mut self, revision: u64, progress: &mut dyn FnMut(u64, u64)) -> Result<(), BackupError> {
+    pub fn finish(
+        mut self,
+        revision: u64,
+        users: AuthState,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<(), BackupError> {
         let failed = |source| SnapshotError::Io { file: self.path.display().to_string(), source };
         self.unsorted.flush().map_err(failed)?;
         self.places.sort_unstable();
 
-        // As for a snapshot of etcd, the new cluster raises its version itself.
-        let metadata = StateMetadata {
-            applied: None,
-            revision,
-            compacted: revision,
-            cluster_version: 0,
-            membership: None,
-            rights: Default::default(),
-        };
+        let metadata = initial_metadata(revision, users);
         let mut leases = Vec::new();
         for (id, ttl) in &self.leases {
             leases.push(LeaseRecord::new(*id, if *ttl > 0 { *ttl } else { UNKNOWN_TTL }));
@@ -120,6 +120,14 @@ impl BackupBuilder {
         }
         Ok(writer.finish()?)
     }
+}
+
+/// Metadata of a state that comes from etcd or from an archive. It has the lowest possible cluster version, which the
+/// new cluster raises itself.
+pub(crate) fn initial_metadata(revision: u64, users: AuthState) -> StateMetadata {
+    let rights = Arc::new(Rights::new(users));
+    let cluster_version = if rights.encoded().is_empty() { 0 } else { Rights::CLUSTER_VERSION };
+    StateMetadata { applied: None, revision, compacted: revision, cluster_version, membership: None, rights }
 }
 
 impl Place {

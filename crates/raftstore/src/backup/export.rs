@@ -2,7 +2,7 @@
 
 use super::backup_file::BackupFile;
 use super::restore::select_records;
-use super::{BackupError, Progress, Stage};
+use super::{AuthSummary, BackupError, Progress, Stage};
 use crate::etcd_snapshot;
 use crate::snapshots::SnapshotError;
 use aws_lc_rs::digest::{Context, SHA256};
@@ -22,9 +22,11 @@ pub struct Exported {
     pub keys: u64,
     /// Number of leases.
     pub leases: u64,
+    /// Users, roles and tenants of the backup. The tenants are not exported.
+    pub auth: AuthSummary,
 }
 
-/// Writes the keys and leases of `backup` to `file`, an empty file at `path`, in the format of etcd's snapshots: a
+/// Writes the keys, leases, users and roles of `backup` to `file`, an empty file at `path`, in the format of etcd's snapshots: a
 /// bbolt file followed by its SHA-256. Revisions are kept, and all revisions below the last one are compacted. Blocks.
 ///
 /// # Errors
@@ -56,7 +58,13 @@ pub fn export(
     let file = file.into_inner().map_err(|error| unwritable(error.into_error()))?;
     add_hash(file).map_err(unwritable)?;
 
-    Ok(Exported { revision: header.metadata.revision, keys: kept.count, leases: header.leases.len() as u64 })
+    let auth = header.metadata.rights.state().into();
+    Ok(Exported {
+        revision: header.metadata.revision,
+        keys: kept.count,
+        leases: header.leases.len() as u64,
+        auth,
+    })
 }
 
 /// Error of an export, from the backup or the new file.

@@ -20,17 +20,45 @@ mod export;
 mod read_only;
 mod restore;
 
-pub use crate::etcd_snapshot::EtcdAuth;
 use crate::log;
 use crate::node::DataDirError;
 use crate::snapshots::SnapshotError;
 pub use backup_file::{BackupKeys, Status, status};
 pub use builder::BackupBuilder;
+pub(crate) use builder::initial_metadata;
 pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
 pub use export::{Exported, export};
+use pintle_wire::pintle::tenants::AuthState;
 pub use restore::{RestoreOptions, Restored, restore, restore_at};
 use std::io;
 use std::path::PathBuf;
+
+/// Summary of the users, roles and tenants in a backup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
+pub struct AuthSummary {
+    /// Whether permissions are checked.
+    pub enabled: bool,
+    /// Number of users.
+    pub users: usize,
+    /// Number of roles.
+    pub roles: usize,
+    /// Number of tenants.
+    pub tenants: usize,
+}
+
+impl From<&AuthState> for AuthSummary {
+    fn from(AuthState { enabled, users, roles, tenants, .. }: &AuthState) -> AuthSummary {
+        AuthSummary { enabled: *enabled, users: users.len(), roles: roles.len(), tenants: tenants.len() }
+    }
+}
+
+impl std::fmt::Display for AuthSummary {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let AuthSummary { enabled, users, roles, tenants } = self;
+        let state = if *enabled { "enabled" } else { "disabled" };
+        write!(f, "authentication {state} (users: {users}, roles: {roles}, tenants: {tenants})")
+    }
+}
 
 /// Progress of an operation, for display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,16 +123,6 @@ pub enum BackupError {
     /// The directory is not a data directory.
     #[error("{} is not a data directory: it has no member.json", .0.display())]
     NotADataDir(PathBuf),
-    /// The restored cluster would admit clients that the etcd rejected.
-    #[error(
-        "the snapshot is of an etcd with authentication enabled (users: {}, roles: {}). Pintle has no users or roles: \
-         every client that can connect may read and write all keys. Nothing was restored\n\
-         help: restore with --discard-auth, and start the members with --client-cert-auth and a --trusted-ca-file that \
-         signs only clients with full access",
-        .0.users,
-        .0.roles
-    )]
-    AuthEnabled(EtcdAuth),
     /// The log can't be written.
     #[error("can't write the new log: {0}")]
     Log(#[from] log::LogError),

@@ -6,9 +6,8 @@
 //! so that members of the old and the new cluster reject each other.
 
 use super::backup_file::{BackupFile, damaged};
-use super::{BackupError, Progress, Stage};
+use super::{AuthSummary, BackupError, Progress, Stage};
 use crate::compression;
-use crate::etcd_snapshot::EtcdAuth;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
 use crate::node::etcd_guard::GUARD_DIRECTORY;
@@ -18,6 +17,7 @@ use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
 use crate::records::StateMetadata;
 use crate::snapshots::{self, SnapshotError, SnapshotHeader};
+use crate::state_machine::auth::Rights;
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
@@ -43,7 +43,7 @@ pub struct RestoreOptions {
     pub bump: u64,
     /// Whether everything below the new revision is compacted. Requires `bump`.
     pub mark_compacted: bool,
-    /// Whether a snapshot of etcd is restored even though it has authentication enabled.
+    /// Whether the users, roles and tenants are left out, so that every client may do everything.
     pub discard_auth: bool,
     /// Whether the cluster ID depends on the content of the backup. Needed if different backups get the same new
     /// revision.
@@ -65,8 +65,8 @@ pub struct Restored {
     pub records: u64,
     /// Number of restored leases. Each is renewed when a leader is elected.
     pub leases: u64,
-    /// Users and roles of etcd that were not restored.
-    pub discarded_auth: EtcdAuth,
+    /// Users, roles and tenants of the backup, also if they were discarded.
+    pub auth: AuthSummary,
     /// Whether the backup ends with a hash of its contents, which was verified.
     pub hashed: bool,
 }
@@ -113,18 +113,27 @@ impl NewMember {
         }
 
         let content = BackupFile::open(&options.backup, progress)?;
-        let auth = content.etcd_auth();
-        if auth.is_enabled && !options.discard_auth {
-            return Err(BackupError::AuthEnabled(auth));
-        }
+        let (mut header, kept) = select_records(&content, options.mark_compacted, progress)?;
 
-        let (header, kept) = select_records(&content, options.mark_compacted, progress)?;
+        let auth = AuthSummary::from(header.metadata.rights.state());
+        let is_discarded = options.discard_auth && header.metadata.has_rights();
+        if is_discarded {
+            header.metadata.rights = Default::default();
+            // This version has added nothing else, so an earlier release can run the result.
+            if header.metadata.cluster_version == Rights::CLUSTER_VERSION {
+                header.metadata.cluster_version -= 1;
+            }
+        }
 
         let InitialMembers { member, token, members } =
             InitialMembers::of(options, &content, &header.metadata)?;
         let mut ids: Vec<u64> = members.keys().copied().collect();
         if options.id_from_content {
             ids.push(u64::from_be_bytes(content.digest.as_chunks::<8>().0[0]));
+        }
+        // Members with and without the users must reject each other.
+        if is_discarded {
+            ids.push(0);
         }
 
         let raft_state =
@@ -140,7 +149,7 @@ impl NewMember {
             backed_up: header.metadata.revision,
             records: kept.count,
             leases: header.leases.len() as u64,
-            discarded_auth: auth,
+            auth,
             hashed: content.hashed,
         };
 

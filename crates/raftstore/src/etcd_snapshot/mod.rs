@@ -13,12 +13,15 @@ mod page;
 mod read;
 mod write;
 
+use crate::backup::initial_metadata;
 use crate::files::File;
 use crate::key_index::{ChangeId, LeaseRecord, Record, Version};
-use crate::records::StateMetadata;
 use crate::snapshots::SnapshotHeader;
+use crate::state_machine::auth::Rights;
 use bytes::{Buf, Bytes};
+use pintle_wire::authpb::{Role, User};
 use pintle_wire::mvccpb::KeyValue;
+use pintle_wire::pintle::tenants::AuthState;
 use prost::Message;
 use read::{BoltFile, damaged};
 use std::collections::{BTreeMap, HashMap};
@@ -32,10 +35,12 @@ const USERS: &[u8] = b"authUsers";
 const ROLES: &[u8] = b"authRoles";
 /// Key in the bucket `auth`. Its value is the byte 1 while authentication is enabled.
 const AUTH_ENABLED: &[u8] = b"authEnabled";
+/// Key in the bucket `auth`. Its value counts the changes of users and roles, as a big-endian u64.
+const AUTH_REVISION: &[u8] = b"authRevision";
 /// Keys of the compact revisions: scheduled and finished.
 const COMPACTIONS: [&str; 2] = ["finishedCompactRev", "scheduledCompactRev"];
 /// Buckets that etcd expects, which are empty at first.
-const EMPTY: [&str; 7] = ["alarm", "auth", "authRoles", "authUsers", "cluster", "members", "members_removed"];
+const EMPTY: [&str; 4] = ["alarm", "cluster", "members", "members_removed"];
 /// Length of an encoded revision. A deletion has one byte more.
 const REVISION: usize = 17;
 
@@ -59,43 +64,10 @@ struct Lease {
     ttl: i64,
 }
 
-/// Access control of an etcd, which Pintle does not have.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct EtcdAuth {
-    /// Whether etcd enforced its users and roles.
-    pub is_enabled: bool,
-    /// Number of users.
-    pub users: u64,
-    /// Number of roles.
-    pub roles: u64,
-}
-
-impl EtcdAuth {
-    fn read(bolt: &BoltFile<'_>) -> Result<EtcdAuth, EtcdSnapshotError> {
-        let mut auth = EtcdAuth::default();
-        bolt.bucket(AUTH, &mut |key, value| {
-            if key == AUTH_ENABLED {
-                auth.is_enabled = value == [1];
-            }
-            Ok(())
-        })?;
-
-        for (bucket, count) in [(USERS, &mut auth.users), (ROLES, &mut auth.roles)] {
-            bolt.bucket(bucket, &mut |_, _| {
-                *count += 1;
-                Ok(())
-            })?;
-        }
-        Ok(auth)
-    }
-}
-
 /// Content of an etcd snapshot, except the values.
 #[derive(Debug)]
 pub(crate) struct EtcdSnapshot {
     header: SnapshotHeader,
-    /// Users and roles.
-    pub(crate) auth: EtcdAuth,
     /// The last change of each existing key.
     last: HashMap<Bytes, ChangeId>,
 }
@@ -142,17 +114,10 @@ impl EtcdSnapshot {
             Ok(())
         })?;
 
-        let metadata = StateMetadata {
-            applied: None,
-            revision,
-            compacted: revision,
-            cluster_version: 0,
-            membership: None,
-            rights: Default::default(),
-        };
+        let metadata = initial_metadata(revision, read_auth(&bolt)?);
         let leases = leases.into_iter().map(|(id, ttl)| LeaseRecord::new(id, ttl)).collect();
         let header = SnapshotHeader { metadata, leases };
-        Ok(Some(EtcdSnapshot { header, auth: EtcdAuth::read(&bolt)?, last }))
+        Ok(Some(EtcdSnapshot { header, last }))
     }
 
     /// Revision, compact revision and leases.
@@ -207,6 +172,8 @@ pub(crate) fn write<W: Write + Seek, E: From<io::Error>>(
         writer.bucket(name).finish()?;
     }
 
+    write_auth(&mut writer, &header.metadata.rights)?;
+
     let mut meta = writer.bucket("meta");
     for name in COMPACTIONS {
         let at = ChangeId { revision: header.metadata.revision, sub: 0 };
@@ -229,6 +196,51 @@ pub(crate) fn write<W: Write + Seek, E: From<io::Error>>(
     keys.finish()?;
 
     Ok(writer.finish()?)
+}
+
+fn read_auth(bolt: &BoltFile<'_>) -> Result<AuthState, EtcdSnapshotError> {
+    let mut state = AuthState::default();
+    bolt.bucket(USERS, &mut |_, value| {
+        state.users.push(User::decode(value).map_err(|_| damaged("invalid user"))?);
+        Ok(())
+    })?;
+    bolt.bucket(ROLES, &mut |_, value| {
+        state.roles.push(Role::decode(value).map_err(|_| damaged("invalid role"))?);
+        Ok(())
+    })?;
+
+    // Every etcd has a revision. It alone must not raise the cluster version.
+    let is_used = state != AuthState::default();
+    bolt.bucket(AUTH, &mut |key, mut value| {
+        if key == AUTH_ENABLED {
+            state.enabled = value == [1];
+        } else if key == AUTH_REVISION && is_used {
+            state.revision = value.try_get_u64().map_err(|_| damaged("invalid revision of the users"))?;
+        }
+        Ok(())
+    })?;
+    Ok(state)
+}
+
+/// Writes the users and roles. etcd has no place for tenants.
+fn write_auth<W: Write + Seek>(writer: &mut write::BoltWriter<W>, rights: &Rights) -> io::Result<()> {
+    let state = rights.state();
+    let mut auth = writer.bucket("auth");
+    auth.add(AUTH_ENABLED.to_vec(), vec![u8::from(state.enabled)])?;
+    auth.add(AUTH_REVISION.to_vec(), state.revision.max(1).to_be_bytes().to_vec())?;
+    auth.finish()?;
+
+    let mut users = writer.bucket("authUsers");
+    for user in &state.users {
+        users.add(user.name.clone().into_bytes(), user.encode_to_vec())?;
+    }
+    users.finish()?;
+
+    let mut roles = writer.bucket("authRoles");
+    for role in &state.roles {
+        roles.add(role.name.clone().into_bytes(), role.encode_to_vec())?;
+    }
+    roles.finish()
 }
 
 /// Decodes a key of the bucket `key`: a revision, and whether it is a deletion.

@@ -27,14 +27,7 @@ fn leases() -> Vec<LeaseRecord> {
 }
 
 fn written(records: &[Record]) -> Vec<u8> {
-    let metadata = StateMetadata {
-        applied: None,
-        revision: 9000,
-        compacted: 9000,
-        cluster_version: 0,
-        membership: None,
-        rights: Default::default(),
-    };
+    let metadata = initial_metadata(9000, AuthState::default());
     let header = SnapshotHeader { metadata, leases: leases() };
     let file =
         write::<_, io::Error>(Cursor::new(Vec::new()), &header, |add| records.iter().try_for_each(add));
@@ -70,6 +63,7 @@ fn reads_back_all_written_records() {
 
         let (header, found) = read(&bytes).unwrap();
         assert_eq!((header.metadata.revision, header.metadata.compacted), (9000, 9000));
+        assert_eq!(header.metadata.cluster_version, 0);
         assert_eq!(header.leases, leases());
         assert!(found == records, "{count} records");
     }

@@ -2,11 +2,13 @@
 
 use super::archive::ArchiveArgs;
 use super::archive::restore::FromArchiveArgs;
+use super::auth_args::{AuthCommand, RoleCommand, UserCommand};
 use super::key_args::{DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
 use super::move_resources::MoveResourcesArgs;
 use super::print::Format;
 use super::revoke::RevokeArgs;
 use super::rotate::SnapshotRotateArgs;
+use super::tenant::TenantCommand;
 use clap::{Args, Subcommand};
 use pintle_command::go_syntax::duration;
 use std::path::PathBuf;
@@ -47,6 +49,12 @@ pub(super) struct ConnectionArgs {
     /// TLS private key of --cert
     #[arg(long, global = true, env = "ETCDCTL_KEY", value_name = "FILE", help_heading = GLOBAL)]
     pub(super) key: Option<PathBuf>,
+    /// User to log in as; asks for the password if none is given
+    #[arg(long, global = true, env = "ETCDCTL_USER", hide_env_values = true, value_name = "NAME[:PASSWORD]", help_heading = GLOBAL)]
+    pub(super) user: Option<String>,
+    /// Password of --user, whose name may then contain a colon
+    #[arg(long, global = true, env = "ETCDCTL_PASSWORD", hide_env_values = true, help_heading = GLOBAL)]
+    pub(super) password: Option<String>,
     /// Dial timeout for client connections
     #[arg(long, global = true, value_name = "DURATION", default_value = "2s", value_parser = duration, help_heading = GLOBAL)]
     pub(super) dial_timeout: Duration,
@@ -101,6 +109,21 @@ Examples:
     /// Create, renew, list and revoke leases
     #[command(subcommand, after_help = "Example:\n  pintle ctl lease list")]
     Lease(LeaseCommand),
+    /// Enable and disable authentication
+    #[command(subcommand, after_help = "Example:\n  pintle ctl auth status")]
+    Auth(AuthCommand),
+    /// List and change users
+    #[command(subcommand, after_help = "Example:\n  pintle ctl user add root --no-password")]
+    User(UserCommand),
+    /// List and change roles and their permissions
+    #[command(
+        subcommand,
+        after_help = "Example:\n  pintle ctl role grant-permission reader read /registry/ --prefix"
+    )]
+    Role(RoleCommand),
+    /// Add, list, restore and remove the Kubernetes clusters that share this storage
+    #[command(subcommand, after_help = "Example:\n  pintle ctl tenant add blue --limit 500Mi")]
+    Tenant(TenantCommand),
     /// Compact the event history below a revision
     #[command(
         name = "compaction",
@@ -358,7 +381,7 @@ pub(super) struct SnapshotRestoreArgs {
     /// Mark all revisions up to the new one as compacted; must be false with --bump-revision=0
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = clap::ArgAction::Set)]
     pub(super) mark_compacted: bool,
-    /// Restore a snapshot of an etcd with authentication enabled, without its users and roles
+    /// Restore without users, roles and tenants, so that every client may read and write all keys
     #[arg(long)]
     pub(super) discard_auth: bool,
     #[command(flatten)]

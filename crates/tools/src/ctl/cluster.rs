@@ -1,18 +1,23 @@
 //! Connections to the members of a storage cluster.
 
 use super::args::ConnectionArgs;
+use super::prompt;
 use super::request_error::RequestError;
 use futures_util::future::join_all;
 use pintle_command::etcd::{self, EtcdServers};
 use pintle_command::failure::{Failure, failed};
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
 use pintle_storage::etcd::Etcd;
+use pintle_wire::etcdserverpb::auth_client::AuthClient;
 use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
-use pintle_wire::etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest};
+use pintle_wire::etcdserverpb::{
+    AuthenticateRequest, Member, MemberListRequest, MemberListResponse, RangeRequest,
+};
+use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +32,7 @@ const RESPONSE_MAX: usize = i32::MAX as usize;
 pub(super) struct Cluster {
     addresses: Vec<Endpoint>,
     tls: Option<Arc<MemberTls>>,
+    login: Option<AuthenticateRequest>,
     dial_timeout: Duration,
     command_timeout: Duration,
 }
@@ -40,6 +46,8 @@ pub(super) struct Connection {
     pub(super) maintenance: MaintenanceClient<Transport>,
     pub(super) lease: LeaseClient<Transport>,
     pub(super) watch: WatchClient<Transport>,
+    pub(super) auth: AuthClient<Transport>,
+    pub(super) tenants: TenantsClient<Transport>,
     limit: Duration,
     _driver: JoinSet<()>,
 }
@@ -92,6 +100,12 @@ pub(super) fn storage_client(
     endpoints: &[String],
     prefix: &str,
 ) -> Result<Etcd, Failure> {
+    if connection.user.as_ref().is_some_and(|user| !user.is_empty()) {
+        return Err(Failure::with_help(
+            "this command can't log in with a password",
+            "remove --user and ETCDCTL_USER, and set --cert and --key to the certificate of a user with the role root",
+        ));
+    }
     if connection.cert.is_some() != connection.key.is_some() {
         return Err(failed("--cert and --key must be set together"));
     }
@@ -130,7 +144,13 @@ impl Cluster {
         };
 
         let ConnectionArgs { dial_timeout, command_timeout, .. } = *args;
-        Ok(Cluster { addresses, tls, dial_timeout, command_timeout })
+        Ok(Cluster { addresses, tls, login: login(args)?, dial_timeout, command_timeout })
+    }
+
+    /// The common name in the certificate at a URL. `None` unless it presents one in time that `--cacert` verifies.
+    pub(super) async fn certificate_name(&self, url: &str) -> Option<String> {
+        let endpoint = Endpoint::parse(url).ok()?;
+        timeout(self.dial_timeout, self.tls.as_ref()?.common_name(&endpoint)).await.ok()?
     }
 
     /// Endpoints of the flags or, if `all`, the client URLs of all members.
@@ -167,6 +187,12 @@ impl Cluster {
         for address in &self.addresses {
             match self.connect(address).await {
                 Ok(connection) => return Ok(connection),
+                Err(RequestError::Response(text)) if text.contains("authentication failed") => {
+                    return Err(Failure::with_help(
+                        format!("{address}: {text}"),
+                        "check --user and --password",
+                    ));
+                }
                 Err(error) => errors.push(format!("can't reach {address}: {error}")),
             }
         }
@@ -225,7 +251,8 @@ impl Cluster {
         let Ok(dialed) = timeout(self.dial_timeout, dial(address, tls)).await else {
             return Err(RequestError::Connection(format!("no connection within {:?}", self.dial_timeout)));
         };
-        let (transport, driver) = dialed.map_err(|error| RequestError::Connection(error_chain(&error)))?;
+        let (mut transport, driver) =
+            dialed.map_err(|error| RequestError::Connection(error_chain(&error)))?;
 
         let mut driver_task = JoinSet::new();
         driver_task.spawn(async move {
@@ -234,6 +261,20 @@ impl Cluster {
         });
 
         let origin = address.origin.clone();
+        if let Some(login) = &self.login {
+            let mut auth = AuthClient::with_origin(transport.clone(), origin.clone());
+            match within(self.command_timeout, auth.authenticate(login.clone())).await {
+                Ok(response) => {
+                    let invalid =
+                        |_| RequestError::Response("the member has sent an invalid token".to_owned());
+                    transport = transport.with_token(response.token.parse().map_err(invalid)?);
+                }
+                // As in etcdctl, a script with a user also works before authentication is enabled.
+                Err(RequestError::Response(text)) if text == "etcdserver: authentication is not enabled" => {}
+                Err(error) => return Err(error),
+            }
+        }
+
         Ok(Connection {
             endpoint: address.to_string(),
             kv: KvClient::with_origin(transport.clone(), origin.clone())
@@ -241,6 +282,9 @@ impl Cluster {
             cluster: ClusterClient::with_origin(transport.clone(), origin.clone()),
             maintenance: MaintenanceClient::with_origin(transport.clone(), origin.clone()),
             lease: LeaseClient::with_origin(transport.clone(), origin.clone()),
+            auth: AuthClient::with_origin(transport.clone(), origin.clone()),
+            tenants: TenantsClient::with_origin(transport.clone(), origin.clone())
+                .max_decoding_message_size(RESPONSE_MAX),
             watch: WatchClient::with_origin(transport, origin).max_decoding_message_size(RESPONSE_MAX),
             limit: self.command_timeout,
             _driver: driver_task,
@@ -323,6 +367,16 @@ pub(super) async fn within<T>(
         Ok(Err(status)) => Err(status.into()),
         Err(_) => Err(RequestError::Timeout(limit)),
     }
+}
+
+fn login(args: &ConnectionArgs) -> Result<Option<AuthenticateRequest>, Failure> {
+    let Some(user) = args.user.as_deref().filter(|user| !user.is_empty()) else { return Ok(None) };
+    let (name, password) = match (&args.password, user.split_once(':')) {
+        (Some(password), _) if !password.is_empty() => (user, password.clone()),
+        (_, Some((name, password))) => (name, password.to_owned()),
+        (_, None) => (user, prompt::password("Password: ")?),
+    };
+    Ok(Some(AuthenticateRequest { name: name.to_owned(), password }))
 }
 
 /// Parses an endpoint, whose scheme may be omitted, as in etcdctl.

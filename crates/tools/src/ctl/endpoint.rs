@@ -281,7 +281,11 @@ fn print_health(health: &Health) {
 /// Checks that a member serves a linearizable read and has no active alarm.
 async fn check_health(mut connection: Connection) -> Result<(), RequestError> {
     let limit = connection.timeout();
-    connection.current_revision().await?;
+    match connection.current_revision().await {
+        // As in etcdctl: a member denies a read only after a quorum has confirmed its state.
+        Ok(_) | Err(RequestError::Denied) => {}
+        Err(error) => return Err(error),
+    }
 
     let request = connection.maintenance.alarm(AlarmRequest::default());
     let alarms = within(limit, request).await?.alarms;

@@ -34,7 +34,12 @@ pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failu
         fs::rename(&part, &args.etcd_file).map_err(|error| unwritable(&args.etcd_file, &error))?;
         Ok(exported)
     });
-    let Exported { revision, keys, leases } = exported.inspect_err(|_| remove())?;
+    let Exported { revision, keys, leases, auth } = exported.inspect_err(|_| remove())?;
+    if auth.tenants > 0 {
+        eprintln!(
+            "warning: etcd has no tenants, so their limits are lost; their users, roles and keys are kept"
+        );
+    }
 
     match format {
         Format::Json => json(&Written { revision, total_key: keys, leases }),

@@ -11,6 +11,8 @@ mod accept_loss;
 mod alarm;
 mod archive;
 mod args;
+mod auth;
+mod auth_args;
 mod boolean_flags;
 mod certs;
 mod check;
@@ -29,11 +31,13 @@ mod move_leader;
 mod move_resources;
 mod print;
 mod progress;
+mod prompt;
 mod request_error;
 mod revoke;
 mod rotate;
 mod scratch_dir;
 mod snapshot;
+mod tenant;
 mod watch;
 
 pub use archive::StartTelemetry;
@@ -82,6 +86,9 @@ fn dispatch(args: &CtlArgs, renew: RenewCertificates, telemetry: StartTelemetry)
         CtlCommand::Archive(archived) => {
             runtime::block_on_multi_thread(archive::run(&args.connection, archived, format, telemetry))
         }
+        CtlCommand::Tenant(command) => {
+            runtime::block_on_multi_thread(tenant::run(&args.connection, command, format))
+        }
         // Commands on local files need no connection.
         CtlCommand::Check(args) => check::run(args, format),
         CtlCommand::AcceptLoss(args) => accept_loss::run(args),
@@ -126,9 +133,13 @@ async fn run_command(
         CtlCommand::Alarm(AlarmCommand::List) => alarm::list(cluster, format).await,
         CtlCommand::Alarm(AlarmCommand::Disarm) => alarm::disarm(cluster, format).await,
         CtlCommand::Defrag(args) => defrag::defrag(cluster, *args).await,
+        CtlCommand::Auth(command) => auth::auth(cluster, *command, format).await,
+        CtlCommand::User(command) => auth::user(cluster, command, format).await,
+        CtlCommand::Role(command) => auth::role(cluster, command, format).await,
         // `dispatch` runs these.
         CtlCommand::MoveResources(_)
         | CtlCommand::Archive(_)
+        | CtlCommand::Tenant(_)
         | CtlCommand::Snapshot(_)
         | CtlCommand::Check(_)
         | CtlCommand::AcceptLoss(_)

@@ -18,6 +18,12 @@ pub(super) enum RequestError {
     /// The member has rejected a change of the membership.
     #[error(transparent)]
     Membership(NodeError),
+    /// The user lacks a permission.
+    #[error("etcdserver: permission denied")]
+    Denied,
+    /// Authentication is enabled, and the client has no user.
+    #[error("etcdserver: user name is empty")]
+    NoUser,
     /// The member has sent another error, or a response that the command can't accept.
     #[error("{0}")]
     Response(String),
@@ -32,6 +38,12 @@ impl RequestError {
                  certificates, also --cert and --key",
             ),
             RequestError::Membership(error) => membership_help(error),
+            RequestError::Denied => {
+                Some("`pintle ctl user get NAME --detail` shows the permissions of a user")
+            }
+            RequestError::NoUser => {
+                Some("set --user, or --cert and --key if the member has --client-cert-auth")
+            }
             RequestError::Timeout(_) | RequestError::Response(_) => None,
         }
     }
@@ -44,6 +56,11 @@ impl From<Status> for RequestError {
             return RequestError::Connection(error_chain(cause));
         }
 
+        for error in [RequestError::Denied, RequestError::NoUser] {
+            if status.message() == error.to_string() {
+                return error;
+            }
+        }
         match NodeError::from_membership_message(status.message()) {
             Some(error) => RequestError::Membership(error),
             None => RequestError::Response(status.message().to_owned()),

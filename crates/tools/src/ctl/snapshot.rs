@@ -10,7 +10,7 @@ use pintle_command::failure::{Failure, failed};
 use pintle_command::initial_cluster::initial_members;
 use pintle_command::pki::create_private;
 use pintle_command::signals::Signals;
-use pintle_raftstore::backup::{self, BackupError, EtcdAuth, RestoreOptions, Restored, Status};
+use pintle_raftstore::backup::{self, AuthSummary, BackupError, RestoreOptions, Restored, Status};
 use pintle_wire::etcdserverpb::SnapshotRequest;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -163,6 +163,7 @@ struct Contents {
     raft_term: u64,
     raft_index: u64,
     cluster_version: u32,
+    auth: AuthSummary,
     members: BTreeMap<String, Vec<String>>,
     /// Whether the file ends with a hash of its contents, which was verified.
     hashed: bool,
@@ -193,6 +194,7 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
             raft_term,
             raft_index,
             cluster_version: status.cluster_version,
+            auth: status.auth,
             members,
             hashed,
         });
@@ -229,6 +231,9 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
         members.into_keys().collect::<Vec<_>>().join(" "),
     ]);
     table.print(format);
+    if status.auth != AuthSummary::default() {
+        eprintln!("note: the backup has {}", status.auth);
+    }
     Ok(())
 }
 
@@ -294,12 +299,15 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         warn_of_missing_hash(file);
     }
 
-    let EtcdAuth { users, roles, .. } = restored.discarded_auth;
-    if users > 0 || roles > 0 {
+    if args.discard_auth {
         eprintln!(
-            "warning: the users ({users}) and roles ({roles}) of etcd were not restored; every client that can connect \
-             may read and write all keys"
+            "warning: users and roles were not restored; every client that can connect may read and write all keys"
         );
+    } else if restored.auth != AuthSummary::default() {
+        eprintln!("note: restored with {}", restored.auth);
+    } else if format != Format::Json {
+        // The backup may be older than the first user.
+        outln!("The backup has no users, so authentication is disabled");
     }
 
     if format == Format::Json {

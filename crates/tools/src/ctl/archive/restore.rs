@@ -11,6 +11,7 @@ use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::progress_bar;
 use pintle_raftstore::backup::{self, BackupBuilder, RestoreOptions, Restored};
 use pintle_raftstore::key_index::{ChangeId, Record, Version};
+use pintle_wire::pintle::tenants::AuthState;
 use std::path::{Path, PathBuf};
 use tokio::runtime::Handle;
 
@@ -74,7 +75,12 @@ fn restore(
     let reader = runtime.block_on(args.key.reader(url))?;
     let moment = runtime.block_on(reader.locate(args.target(), args.timeline)).map_err(failed)?;
     check_choice(&reader, &moment, args)?;
-    runtime.block_on(write_backup(&reader, &moment, &options.backup))?;
+    let users = if options.discard_auth {
+        AuthState::default()
+    } else {
+        runtime.block_on(users(&reader, &moment))?
+    };
+    runtime.block_on(write_backup(&reader, &moment, users, &options.backup))?;
 
     // Clients have seen the revisions after the target, too, and those of other timelines.
     if options.bump > 0 {
@@ -121,7 +127,31 @@ fn check_choice(reader: &Reader, moment: &Moment, args: &FromArchiveArgs) -> Res
     Ok(())
 }
 
-async fn write_backup(reader: &Reader, moment: &Moment, path: &Path) -> Result<(), Failure> {
+async fn users(reader: &Reader, moment: &Moment) -> Result<AuthState, Failure> {
+    let state = reader.users(moment).await.map_err(failed)?;
+    if state.enabled && state.users.is_empty() {
+        return Err(Failure::with_help(
+            "storage had authentication enabled, but the archiver lacked the role root to read the users",
+            "restore with --discard-auth; then add the users and enable authentication before clients can connect",
+        ));
+    }
+
+    let mut users = state.users.iter();
+    if users.any(|user| user.password.is_empty() && !user.options.unwrap_or_default().no_password) {
+        eprintln!(
+            "warning: an archive of etcd has no passwords; set them with `pintle ctl user passwd`, using a \
+             certificate with the common name root"
+        );
+    }
+    Ok(state)
+}
+
+async fn write_backup(
+    reader: &Reader,
+    moment: &Moment,
+    users: AuthState,
+    path: &Path,
+) -> Result<(), Failure> {
     let unwritable = |error: std::io::Error| Failure::file(path, &error, SCRATCH_HELP);
     let mut builder = BackupBuilder::new(path).map_err(unwritable)?;
     let mut add = |record: pintle_archive::Record| {
@@ -146,7 +176,7 @@ async fn write_backup(reader: &Reader, moment: &Moment, path: &Path) -> Result<(
     }
 
     let mut progress = Progress::new();
-    let finished = builder.finish(moment.position.revision, &mut |done, total| {
+    let finished = builder.finish(moment.position.revision, users, &mut |done, total| {
         progress.show("sorting", done, total);
     });
     finished.map_err(|error| Failure::with_help(error, SCRATCH_HELP))

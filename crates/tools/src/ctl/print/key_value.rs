@@ -80,7 +80,7 @@ impl Fields {
 }
 
 /// Upstream: fmt's verb %q
-fn quoted(bytes: &[u8]) -> String {
+pub(in crate::ctl) fn quoted(bytes: &[u8]) -> String {
     let mut text = String::from("\"");
     for chunk in bytes.utf8_chunks() {
         let valid = go_quote(chunk.valid());

@@ -5,7 +5,7 @@ mod key_value;
 mod table;
 
 pub(super) use fields::Fields;
-pub(super) use key_value::{KeyValueBody, SimpleFormat};
+pub(super) use key_value::{KeyValueBody, SimpleFormat, quoted};
 pub(super) use table::Table;
 
 use pintle_command::failure::Failure;

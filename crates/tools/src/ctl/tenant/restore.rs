@@ -1,0 +1,201 @@
+//! `tenant restore`. Revisions must not go back for the other tenants, so the old values are written as new revisions.
+//!
+//! The tenant has no access meanwhile, and can't read those revisions later. So it never sees a mix of two states.
+
+use super::{
+    Access, PROGRESS, STEP_KEYS, access, change, connect, find, grant_prefix, page, prefix_permission,
+};
+use crate::archive_key::ArchiveKeyArgs;
+use crate::ctl::auth::call;
+use crate::ctl::cluster::{Cluster, Connection};
+use crate::ctl::print::outln;
+use crate::ctl::prompt;
+use bytes::Bytes;
+use pintle_archive::{Moment, Reader, Record, Selection, Target, Timestamp};
+use pintle_command::failure::{Failure, failed};
+use pintle_command::terminal::progress_bar;
+use pintle_storage::etcd::messages::txn_request;
+use pintle_storage::{LeaseId, Op, Txn};
+use pintle_wire::authpb::Permission;
+use pintle_wire::etcdserverpb as pb;
+use pintle_wire::pintle::tenants::Tenant;
+use pintle_wire::pintle::tenants::change_request::Change;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Maximum size of one write, unless it has only one key.
+const STEP_BYTES: usize = 256 << 10;
+/// Shortest TTL of a new lease in seconds. It is also the TTL of a lease whose own is not in the archive.
+const TTL_MIN: u64 = 60;
+
+type Records = BTreeMap<Bytes, Record>;
+
+/// Flags of `tenant restore`.
+#[derive(Clone, Debug, clap::Args)]
+pub(in crate::ctl) struct RestoreArgs {
+    /// Name of the tenant
+    name: String,
+    /// Directory or s3:// URL of the archive
+    #[arg(long, value_name = "URL", env = "PINTLE_ARCHIVE", hide_env_values = true)]
+    from: String,
+    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00' or 03:00, or '10m ago'
+    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse, required_unless_present = "to_revision")]
+    to_time: Option<Timestamp>,
+    /// Revision to restore
+    #[arg(long, value_name = "REVISION", conflicts_with = "to_time")]
+    to_revision: Option<u64>,
+    /// Timeline to restore, as `archive status` shows it
+    #[arg(long, value_name = "NUMBER")]
+    timeline: Option<u32>,
+    /// Don't ask for a confirmation
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    key: ArchiveKeyArgs,
+}
+
+pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Failure> {
+    let name = &args.name;
+    let (mut connection, rights) = connect(cluster).await?;
+    find(&rights, name)?;
+    if !matches!(access(&rights, name), Access::Prefix | Access::Suspended) {
+        return Err(failed(format!(
+            "the access of {name} can't be taken away and given back\nhelp: authentication must be enabled, and \
+             `pintle ctl user get {name} --detail` must show only the role {name} with the prefix /{name}/"
+        )));
+    }
+    let current = page(&mut connection, name, None).await?;
+
+    let reader = args.key.reader(&args.from).await?;
+    if reader.spans().iter().all(|span| span.cluster != current.header.unwrap_or_default().cluster_id) {
+        eprintln!("warning: this is the archive of another storage cluster");
+    }
+    let target = args.to_time.map_or(Target::Revision(args.to_revision.unwrap_or_default()), Target::Time);
+    let moment = reader.locate(target, args.timeline).await.map_err(failed)?;
+    let archived = read(&reader, &moment, name).await?;
+
+    let (count, old_count, flags) = (current.count, archived.len(), moment.flags());
+    let plan = format!(
+        "This replaces the {count} keys of {name} with the {old_count} keys of {moment}.\n\
+         The tenant has no access until that is done. After an interruption, repeat it with {flags}."
+    );
+    prompt::confirm(&plan, name, args.yes)?;
+    let help = format!("{name} may have no access now; repeat the restore with {flags}");
+    replace(cluster, name, archived).await.map_err(|error| Failure::with_help(error, &help))
+}
+
+/// Reads all keys of the tenant into memory, so that a damaged archive is noticed before anything changes.
+async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, Failure> {
+    let prefix = prefix_permission(name).key;
+    let is_own = |directory: &[u8]| directory.starts_with(&prefix);
+    let mut records = Records::new();
+    let mut add = |record: Record| {
+        let record = record.detached();
+        records.insert(record.key.clone(), record);
+        Ok(())
+    };
+    let bar = progress_bar(PROGRESS, "reading", 0);
+    let mut show = |done, total| {
+        bar.set_length(total);
+        bar.set_position(done);
+    };
+
+    let selection = Selection::Directories(&is_own, &BTreeSet::new());
+    for damage in reader.state(moment, selection, &mut add, &mut show).await.map_err(failed)? {
+        eprintln!("warning: {damage}; an earlier snapshot was used, with the same result");
+    }
+    if records.is_empty() {
+        return Err(failed(format!("{name} had no keys at {moment}\nhelp: check the time and the archive")));
+    }
+    Ok(records)
+}
+
+async fn replace(cluster: &Cluster, name: &str, archived: Records) -> Result<(), Failure> {
+    // The token of the first login may have expired by now.
+    let (mut connection, rights) = connect(cluster).await?;
+    let tenant = find(&rights, name)?.clone();
+    if access(&rights, name) != Access::Suspended {
+        let Permission { key, range_end, .. } = prefix_permission(name);
+        let request = pb::AuthRoleRevokePermissionRequest { role: name.into(), key, range_end };
+        call!(connection.role_revoke_permission(request));
+    }
+
+    let changes = differences(&mut connection, name, archived).await?;
+    let count = changes.len();
+    write(&mut connection, changes).await?;
+
+    let revision = connection.current_revision().await.map_err(failed)?;
+    let tenant = Tenant { oldest_revision: revision.cast_unsigned(), ..tenant };
+    change(&mut connection, Change::Put(tenant)).await?;
+    grant_prefix(&mut connection, name).await?;
+    outln!("Tenant {name} restored; keys changed: {count}. Restart its controllers and schedulers.");
+    Ok(())
+}
+
+/// The puts and deletions that turn the current keys into the archived ones.
+async fn differences(
+    connection: &mut Connection,
+    name: &str,
+    mut records: Records,
+) -> Result<Records, Failure> {
+    let bar = progress_bar(PROGRESS, "comparing", 0);
+    let mut after = None;
+    loop {
+        let current = page(connection, name, after).await?;
+        let Some(last) = current.kvs.last() else { return Ok(records) };
+        after = Some(last.key.clone());
+        bar.set_length(bar.position() + current.count.cast_unsigned());
+        bar.inc(current.kvs.len() as u64);
+
+        for kv in current.kvs {
+            match records.entry(Bytes::copy_from_slice(&kv.key)) {
+                // A record without a version is a deletion.
+                Entry::Vacant(entry) => _ = entry.insert(Record::default()),
+                Entry::Occupied(old)
+                    if old.get().value == kv.value && (old.get().lease == 0) == (kv.lease == 0) =>
+                {
+                    drop(old.remove())
+                }
+                Entry::Occupied(_) => {}
+            }
+        }
+    }
+}
+
+async fn write(connection: &mut Connection, changes: Records) -> Result<(), Failure> {
+    let bar = progress_bar(PROGRESS, "writing", changes.len() as u64);
+    let mut changes = changes.into_iter().peekable();
+    while changes.peek().is_some() {
+        // The old leases may have expired. Each step gets new ones, by TTL, so that none expires before it is used.
+        let mut leases = BTreeMap::new();
+        let mut txn = Txn::new();
+        let mut bytes = 0;
+        while txn.success.len() < STEP_KEYS
+            && let Some((key, record)) =
+                changes.next_if(|(_, next)| bytes == 0 || bytes + next.size() <= STEP_BYTES)
+        {
+            bytes += record.size();
+            txn = txn.then(if record.is_deletion() {
+                Op::delete(key)
+            } else if record.lease == 0 {
+                Op::put(key, record.value)
+            } else {
+                let lease = match leases.entry(record.lease_ttl) {
+                    Entry::Occupied(entry) => *entry.get(),
+                    Entry::Vacant(entry) => *entry.insert(grant_lease(connection, record.lease_ttl).await?),
+                };
+                Op::put_leased(key, record.value, lease)
+            });
+        }
+
+        bar.inc(txn.success.len() as u64);
+        connection.call(async |member| member.kv.txn(txn_request(txn)).await).await?;
+    }
+    Ok(())
+}
+
+async fn grant_lease(connection: &mut Connection, ttl: u64) -> Result<LeaseId, Failure> {
+    let request = pb::LeaseGrantRequest { id: 0, ttl: ttl.max(TTL_MIN).cast_signed() };
+    let granted = connection.call(async |member| member.lease.lease_grant(request).await).await?;
+    LeaseId::new(granted.id).ok_or_else(|| failed("the member has granted a lease without an ID"))
+}

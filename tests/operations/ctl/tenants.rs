@@ -1,0 +1,166 @@
+//! Follows the manual's page on tenants, with Pintle's API server and kube-apiserver.
+
+use pintle_launcher::free_ports;
+use pintle_testkit::eventually;
+use pintle_testkit::process::Process;
+use pintle_tests::manual::{code_blocks, replace};
+use pintle_tests::member::start_single;
+use pintle_tests::program::{self, ProgramOutput};
+use pintle_tests::{ControlPlane, Directory, Kubectl, pintle, wait_for_turn};
+use std::process::Command;
+use std::time::Duration;
+
+const PAGE: &str = "operations/tenants.md";
+/// Finds the programs, and gives `pintle ctl` time on a busy machine.
+const PROGRAMS: &str = r#"
+PATH=${KUBERNETES_SERVER_BIN:+$KUBERNETES_SERVER_BIN:}$PATH
+kubectl() { command "${KUBECTL:-kubectl}" "$@"; }
+pintle() { "$PINTLE" "$@" --dial-timeout=60s --command-timeout=60s; }"#;
+
+/// Runs commands of the page in one directory, on free ports.
+struct Shell {
+    directory: Directory,
+    ports: Vec<u16>,
+    definitions: String,
+}
+
+impl Shell {
+    fn command(&self, script: &str) -> Command {
+        let mut script = format!("{PROGRAMS}\n{}\n{script}", self.definitions);
+        let mut command = Command::new("bash");
+        for (example, port) in [2379, 2380, 6443, 6444].iter().zip(&self.ports) {
+            for before in ["127.0.0.1:", "port="] {
+                script = script.replace(&format!("{before}{example}"), &format!("{before}$PORT_{example}"));
+            }
+            command.env(format!("PORT_{example}"), port.to_string());
+        }
+        command.args(["-eo", "pipefail", "-c", &script]).current_dir(self.directory.path());
+        command.env("PINTLE", pintle()).env("HOME", self.directory.path());
+        command
+    }
+
+    fn start(&self, line: &str, log: &str) -> Process {
+        let line = format!("exec {line}").replace("exec pintle", r#"exec "$PINTLE""#);
+        Process::spawn(self.command(&line), self.directory.path().join(log))
+    }
+
+    async fn run(&self, script: &str) -> ProgramOutput {
+        program::run(self.command(script).into(), "", Duration::from_secs(300)).await
+    }
+
+    async fn ok(&self, script: &str) -> String {
+        self.run(script).await.assert_success()
+    }
+
+    async fn until(&self, script: &str) {
+        eventually!(every = Duration::from_millis(500), {
+            let ended = self.run(script).await;
+            if ended.code == Some(0) { Ok(()) } else { Err(format!("{script}: {ended:#?}")) }
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
+async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
+    if !ControlPlane::is_installed() || !Kubectl::is_installed().await {
+        return;
+    }
+    if Command::new("openssl").arg("version").output().is_err() {
+        return pintle_tests::skip("install openssl");
+    }
+    wait_for_turn();
+
+    let [certificates, storage] = code_blocks(PAGE, "1. Start the storage");
+    let [variables, enable, archiver] = code_blocks(PAGE, "2. Enable authentication");
+    let [add] = code_blocks(PAGE, "3. Add the tenants");
+    let [credentials, blue, green, kubectls, create] = code_blocks(PAGE, "4. Start the API servers");
+    let definitions = format!("{variables}\n{kubectls}");
+    let shell = Shell { directory: Directory::new(), ports: free_ports(4).unwrap(), definitions };
+
+    shell.ok(&certificates).await;
+    let _storage = shell.start(&format!("{storage} --disk-reserve-bytes=0"), "storage.log");
+    shell.until("pintle ctl member list | grep 127.0.0.1:2379").await;
+    let _archiver = shell.start(&format!("{archiver} --interval=200ms --dial-timeout=60s"), "archiver.log");
+    shell.until("pintle ctl archive status").await;
+    shell.ok("pintle ctl put open value").await;
+    shell.run(&add).await.assert_failure("authentication is disabled");
+    assert_eq!(shell.ok(&enable).await, "User root created\nAuthentication Enabled\n");
+    for name in ["root", "storage"] {
+        shell.run(&format!("pintle ctl tenant add {name}")).await.assert_failure("choose another name");
+    }
+
+    shell.ok(&format!("{add}\n{credentials}")).await;
+    let _servers = [shell.start(&blue, "blue.log"), shell.start(&green, "green.log")];
+    shell
+        .until("for name in green blue; do $name get --raw /readyz; $name get namespace default; done")
+        .await;
+    assert_eq!(shell.ok(&create).await.matches("500 MB   prefix").count(), 2);
+    let as_blue = "pintle ctl --cert tenant-blue.crt --key tenant-blue.key";
+    shell.run(&format!("{as_blue} get /green/ --prefix")).await.assert_failure("permission denied");
+
+    let [exceed, raise] = code_blocks(PAGE, "Limits");
+    shell.run(&exceed).await.assert_failure("database space exceeded");
+    shell.ok(&format!("blue get configmap hello; green create configmap more; {raise}")).await;
+
+    restore_both(&shell).await;
+    // All of storage stays closed, even at a moment before it had users.
+    let restore = "pintle ctl snapshot restore --from archive --to-revision 1 --data-dir $(mktemp -d -p .)";
+    shell.until(&format!("{restore} 2>&1 | grep 'enabled (users: 3, roles: 3, tenants: 2)'")).await;
+
+    let [remove] = code_blocks(PAGE, "Remove a tenant");
+    shell.run(&remove).await.assert_failure("not confirmed");
+    shell.ok(&format!("echo blue | {remove}; green create configmap last")).await;
+    assert_eq!(shell.ok("pintle ctl get /blue/ --prefix; pintle ctl user list").await, "green\nroot\n");
+    shell.ok("pintle ctl tenant add blue").await;
+    shell.run(&format!("{as_blue} get /blue/ --prefix --rev 100")).await.assert_failure("compacted");
+}
+
+async fn restore_both(shell: &Shell) {
+    let lease = shell.ok("pintle ctl lease grant 3600").await;
+    let lease = lease.split(' ').nth(1).unwrap();
+    let put = shell.run(&format!("pintle ctl put /blue/leased value --lease {lease} -w json")).await;
+    let revision = &crate::support::json_output(put)["header"]["revision"];
+    shell.ok(&format!("pintle ctl lease revoke {lease}")).await;
+    shell
+        .ok("for name in blue green; do $name delete configmap hello; $name create configmap later; done")
+        .await;
+
+    let [restore] = code_blocks(PAGE, "Restore one tenant");
+    let restore = replace(&restore, "--to-time '10m ago'", &format!("--to-revision {revision} --yes"));
+    // It fails until the archive has the revision.
+    shell.until(&restore).await;
+    assert!(shell.ok("pintle ctl get /blue/leased -w json").await.contains(r#""lease":"#));
+    shell.ok("green get configmap later").await;
+
+    // This is what an interrupted restore leaves.
+    shell.ok("pintle ctl role revoke-permission green /green/ --prefix").await;
+    shell.run("pintle ctl tenant add green").await.assert_failure("as during a restore");
+    shell.ok(&replace(&restore, "blue", "green")).await;
+
+    for name in ["blue", "green"] {
+        let cached = format!("{name} get --raw '/api/v1/namespaces/default/configmaps?resourceVersion=0'");
+        shell.until(&format!("{cached} | grep hello | grep -v later")).await;
+        shell.until(&format!("{name} create configmap later")).await;
+    }
+}
+
+#[tokio::test]
+async fn open_peer_urls_and_wide_roles_are_reported() {
+    let directory = Directory::new();
+    let (plan, _member) = start_single(&directory).await;
+    for line in
+        ["user add root:secret", "role add a", r"role grant-permission a readwrite /a/ \0", "auth enable"]
+    {
+        plan.ctl(line).await.assert_success();
+    }
+
+    let add = "--user root --password secret tenant add a --no-certificate";
+    plan.ctl(add).await.assert_failure("could read all keys through the peer URLs");
+    let added = plan.ctl(&format!("{add} --allow-open-peer-urls")).await;
+    assert!(added.stderr.contains("has permissions besides /a/"), "{added:#?}");
+
+    let ranges = "\t[/a/, \\0)\n\t[/a/, /a0) (prefix /a/)\n";
+    let details = plan.ctl("--user root:secret user get a --detail").await.assert_success();
+    assert_eq!(details, format!("User: a\n\nRole a\nKV Read:\n{ranges}KV Write:\n{ranges}"));
+}
