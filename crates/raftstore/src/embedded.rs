@@ -10,9 +10,9 @@ use pintle_storage::etcd::messages::{
     txn_request, txn_response,
 };
 use pintle_storage::{
-    Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, Payload, RangeRequest, RangeResponse,
-    Reason, Result, Revision, ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest,
-    WatchStream, WatchUpdate,
+    AuthReport, Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, Payload, RangeRequest,
+    RangeResponse, Reason, Result, Revision, ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse,
+    WatchRequest, WatchStream, WatchUpdate,
 };
 use pintle_wire::etcdserverpb::CompactionRequest;
 use std::borrow::Cow;
@@ -157,6 +157,13 @@ impl Storage for Embedded {
             return None;
         }
         Some(Revision::new(self.node.revision()))
+    }
+
+    fn auth(&self) -> StorageFuture<'_, AuthReport> {
+        Box::pin(async move {
+            self.node.linearize().await.map_err(storage_error)?;
+            Ok(AuthReport { state: self.node.rights().state().clone(), is_complete: true })
+        })
     }
 
     fn compact(&self, revision: Revision) -> StorageFuture<'_, Revision> {

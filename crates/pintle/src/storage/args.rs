@@ -298,6 +298,7 @@ impl StorageArgs {
             has_certificate_users: self.client_cert_auth,
             token_ttl: token_ttl.unwrap_or(defaults.token_ttl),
             bcrypt_cost: bcrypt_cost.unwrap_or(defaults.bcrypt_cost),
+            peer_names: self.peer_cert_allowed_cn.clone().into(),
             ..defaults
         }
     }

@@ -182,6 +182,11 @@ impl Tenants for Service {
     async fn change(&self, request: Request<ChangeRequest>) -> Reply<ChangeResponse> {
         let (node, request) = self.admit(request, Needs::Root).await?;
         let change = match request.change.ok_or_else(|| Status::invalid_argument("the change is missing"))? {
+            change_request::Change::Put(tenant) if self.options.peer_names.contains(&tenant.name) => {
+                return Err(Status::invalid_argument(
+                    "the name is in --peer-cert-allowed-cn; choose another name",
+                ));
+            }
             change_request::Change::Put(tenant) => Change::PutTenant(tenant),
             change_request::Change::Delete(name) => Change::DeleteTenant(name),
         };

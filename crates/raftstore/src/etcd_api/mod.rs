@@ -52,7 +52,7 @@ const OVERHEAD: usize = 512 << 10;
 const RESPONSE_MAX: usize = i32::MAX as usize;
 
 /// Options of the services.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Options {
     /// Interval between progress notifications of a watch without events.
     pub progress_interval: Duration,
@@ -64,6 +64,8 @@ pub struct Options {
     pub bcrypt_cost: u32,
     /// Why the holder of a client certificate could act as a member at the peer URLs, if it could.
     pub open_peer_urls: Option<&'static str>,
+    /// The Common Names that the peer URLs accept. No tenant may have one of them.
+    pub peer_names: Arc<[String]>,
 }
 
 impl Default for Options {
@@ -74,6 +76,7 @@ impl Default for Options {
             token_ttl: Duration::from_secs(5 * 60),
             bcrypt_cost: 10,
             open_peer_urls: None,
+            peer_names: Arc::default(),
         }
     }
 }

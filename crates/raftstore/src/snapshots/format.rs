@@ -7,7 +7,7 @@
 //!           | from cluster version 2 on, checkpoint of each lease: number u64 (0 for none), remaining milliseconds u64
 //!           | from cluster version 4 on, rights: length u64, then a `pintle.tenants.AuthState`
 //! records   frames: revision u64 | sub u32 | length u32 | record
-//! compressed records  only in format 2: the body of a chunk of records, compressed
+//! compressed records  from format 2 on: the body of a chunk of records, compressed
 //! trailer   records: count u64, sum u128 | length of the file u64
 //! ```
 //!
@@ -28,6 +28,8 @@ pub(crate) const MAGIC: &[u8; 8] = b"PNTLSNAP";
 pub(super) const FORMAT_PLAIN: u32 = 1;
 /// Format that may have compressed chunks.
 pub(super) const FORMAT_COMPRESSED: u32 = 2;
+/// Format that also has rights. Earlier releases would export the keys of such a backup to etcd without its users.
+pub(super) const FORMAT_WITH_RIGHTS: u32 = 3;
 /// Length of magic and format in bytes.
 pub(super) const PREAMBLE: usize = 12;
 /// Length of a chunk's header in bytes.
@@ -89,7 +91,9 @@ pub(crate) struct SnapshotHeader {
 impl SnapshotHeader {
     /// Format of its snapshot. All members of the cluster can read it.
     pub(super) fn format(&self) -> u32 {
-        if self.metadata.cluster_version >= compression::CLUSTER_VERSION {
+        if self.metadata.has_rights() {
+            FORMAT_WITH_RIGHTS
+        } else if self.metadata.cluster_version >= compression::CLUSTER_VERSION {
             FORMAT_COMPRESSED
         } else {
             FORMAT_PLAIN
@@ -115,7 +119,6 @@ impl SnapshotHeader {
             }
         }
 
-        // Last, so that an earlier release can decode the rest, and then rejects the cluster version.
         if self.metadata.has_rights() {
             bytes.put_u64_le(self.metadata.rights.encoded().len() as u64);
             bytes.put_slice(self.metadata.rights.encoded());
@@ -195,7 +198,7 @@ impl<'a> SnapshotWriter<'a> {
         header: &SnapshotHeader,
     ) -> Result<SnapshotWriter<'a>, SnapshotError> {
         let compressor =
-            if header.format() == FORMAT_COMPRESSED { Some(Compressor::default()) } else { None };
+            if header.format() >= FORMAT_COMPRESSED { Some(Compressor::default()) } else { None };
         let mut writer = SnapshotWriter {
             sink,
             offset: 0,

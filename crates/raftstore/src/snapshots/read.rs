@@ -2,7 +2,7 @@
 
 use super::SnapshotError;
 use super::format::{
-    CHUNK_HEAD, FORMAT_COMPRESSED, FORMAT_PLAIN, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, checksum,
+    CHUNK_HEAD, FORMAT_PLAIN, FORMAT_WITH_RIGHTS, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, checksum,
     read_chunk_head,
 };
 use crate::compression;
@@ -128,7 +128,7 @@ impl<'a> SnapshotReader<'a> {
         }
 
         let format = format.get_u32_le();
-        if !(FORMAT_PLAIN..=FORMAT_COMPRESSED).contains(&format) {
+        if !(FORMAT_PLAIN..=FORMAT_WITH_RIGHTS).contains(&format) {
             return Err(SnapshotError::UnknownFormat { file: self.name.to_owned(), format });
         }
 
