@@ -76,7 +76,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
         spawn(controller.run().boxed());
     }
     if server.config.controllers.is_some() {
-        spawn(on_request_threads(server, controllers::run(shared()).boxed()));
+        spawn(controllers::run(shared()).boxed());
     }
     if server.config.aggregated_cluster_roles {
         spawn(on_request_threads(server, cluster_role_aggregation::run(shared()).boxed()));
@@ -95,5 +95,7 @@ fn on_request_threads(server: &Server, work: BoxFuture<'static, ()>) -> BoxFutur
     }
 
     let flow = Arc::new(Flow::new("controllers", "", "", true, 0));
-    threads.spawn(&flow, &Arc::default(), work).boxed()
+    threads
+        .spawn(&flow, &Arc::default(), server.lifecycle.loops_on_request_threads.track_future(work))
+        .boxed()
 }

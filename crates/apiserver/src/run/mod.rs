@@ -310,8 +310,10 @@ async fn finish(server: &Server, tasks: &TaskTracker, halt: &CancellationToken) 
     server.allocations.releases.wait().await;
 
     halt.cancel();
-    tasks.close();
-    tasks.wait().await;
+    for tracker in [tasks, &server.lifecycle.loops_on_request_threads] {
+        tracker.close();
+        tracker.wait().await;
+    }
 
     // Last, because all requests have ended now.
     background::history::finish(server).await;

@@ -62,7 +62,8 @@ async fn run_without_controller_manager(server: &Arc<Server>) {
                             "kube-controller-manager holds its Lease; the built-in controllers are stopped"
                         );
                     } else {
-                        running = controllers(server).into_iter().collect();
+                        let started = controllers(server).into_iter();
+                        running = started.map(|work| super::on_request_threads(server, work)).collect();
                         tracing::info!("the built-in controllers are running");
                     }
                 }
