@@ -6,9 +6,9 @@ use std::num::NonZero;
 use std::thread::available_parallelism;
 use tokio::runtime::Builder;
 
-/// Up to this number of processors, requests are handled on a single thread: passing them between threads would cost
-/// more than a second thread gains, and the log and the state use the other processor.
-const FEW: usize = 2;
+/// Up to this number of processors, requests are handled on a single thread. Passing them between threads costs CPU time
+/// and latency, and one thread handles many times the writes of the largest Kubernetes cluster.
+const FEW: usize = 8;
 
 /// Runs the member on its runtime.
 ///
