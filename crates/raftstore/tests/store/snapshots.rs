@@ -161,9 +161,9 @@ fn a_truncated_or_changed_snapshot_is_rejected() {
     }
 
     let mut newer = bytes.to_vec();
-    newer[8] = 3;
+    newer[8] = 4;
     let error = receive(&newer).unwrap_err();
-    assert!(matches!(error, SnapshotError::UnknownFormat { format: 3, .. }), "{error}");
+    assert!(matches!(error, SnapshotError::UnknownFormat { format: 4, .. }), "{error}");
 }
 
 #[test]
