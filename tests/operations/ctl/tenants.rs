@@ -112,7 +112,11 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     shell.run(&remove).await.assert_failure("not confirmed");
     shell.ok(&format!("echo blue | {remove}; green create configmap last")).await;
     assert_eq!(shell.ok("pintle ctl get /blue/ --prefix; pintle ctl user list").await, "green\nroot\n");
-    shell.ok("pintle ctl tenant add blue").await;
+    shell.run("pintle ctl tenant add blue").await.assert_failure("belongs to an earlier tenant");
+    shell.ok("rm tenant-blue.*; pintle ctl tenant add blue").await;
+    let earlier = "pintle ctl tenant restore blue --to-revision 100 --yes";
+    shell.run(earlier).await.assert_failure("--from-earlier-tenant");
+    shell.until(&format!("{restore} 2>&1 | grep 'blue was added after that moment'")).await;
     shell.run(&format!("{as_blue} get /blue/ --prefix --rev 100")).await.assert_failure("compacted");
 }
 
@@ -157,7 +161,8 @@ async fn open_peer_urls_and_wide_roles_are_reported() {
 
     let add = "--user root --password secret tenant add a --no-certificate";
     plan.ctl(add).await.assert_failure("could read all keys through the peer URLs");
-    let added = plan.ctl(&format!("{add} --allow-open-peer-urls")).await;
+    plan.ctl(&format!("{add} --allow-open-peer-urls")).await.assert_failure("set --adopt");
+    let added = plan.ctl(&format!("{add} --allow-open-peer-urls --adopt")).await;
     assert!(added.stderr.contains("has permissions besides /a/"), "{added:#?}");
 
     let ranges = "\t[/a/, \\0)\n\t[/a/, /a0) (prefix /a/)\n";

@@ -185,7 +185,7 @@ impl Member {
         for (listeners, routes) in [(clients, api), (http_clients, pages)] {
             for listener in listeners {
                 tracing::info!(url = listener.url, "serving clients");
-                let listener = listener.with_memory_budget(budget.clone());
+                let listener = listener.with_memory_budget(budget.clone(), member.node.clone());
                 let stop = member.leaving.clone();
                 member.clients.spawn(serve_url(listener, client_tls.clone(), routes.clone(), stop));
             }

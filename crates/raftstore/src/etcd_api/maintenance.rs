@@ -67,7 +67,7 @@ impl Maintenance for Service {
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let (client, _) = self.admit_to_learner(request, Needs::Identity).await?;
-        let _turn = client.take_side_turn().await?;
+        let _turn = client.take_status_turn().await?;
 
         let leader = self.node.reported_leader();
         let progress = self.node.progress();

@@ -77,8 +77,13 @@ impl Node {
         })
     }
 
+    /// The revision below which the client sees nothing. It is 0 unless the client is a tenant.
+    pub(crate) fn oldest_revision(&self) -> u64 {
+        self.with_tenant(|tenant| tenant.oldest_revision).unwrap_or_default()
+    }
+
     fn check_revision(&self, revision: i64) -> Result<()> {
-        let oldest = self.with_tenant(|tenant| tenant.oldest_revision).unwrap_or_default();
+        let oldest = self.oldest_revision();
         if revision > 0 && revision.cast_unsigned() < oldest {
             return Err(Error::Compacted { revision: Revision::new(oldest.max(self.compacted())) }.into());
         }

@@ -38,7 +38,8 @@ pub(super) struct Account {
     running_calls: Arc<Semaphore>,
     /// Has one permit, for a read on a blocking thread.
     long_reads: Arc<Semaphore>,
-    side_calls: Arc<Semaphore>,
+    scans: Arc<Semaphore>,
+    status_calls: Arc<Semaphore>,
     watches: Arc<Semaphore>,
     history_reads: Arc<Semaphore>,
     calls: AtomicU64,
@@ -66,7 +67,8 @@ impl Accounts {
             long_reads: Arc::new(Semaphore::new(1)),
             watches: Arc::new(Semaphore::new(WATCHES_MAX)),
             history_reads: Arc::new(Semaphore::new(CLIENT_READS_MAX)),
-            side_calls: Arc::new(Semaphore::new(SIDE_CALLS_MAX)),
+            scans: Arc::new(Semaphore::new(SIDE_CALLS_MAX)),
+            status_calls: Arc::new(Semaphore::new(SIDE_CALLS_MAX)),
             calls: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
             rejected_calls: AtomicU64::new(0),
@@ -94,10 +96,16 @@ impl Node {
         acquire(&account.long_reads, 1).await.map(Some)
     }
 
-    /// Waits until the client may begin a scan or a status call. These don't wait behind its writes.
-    pub(crate) async fn take_side_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
+    /// Waits until the client may begin a scan, which must hold the result until its stream ends.
+    pub(super) async fn take_scan_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
-        acquire(&account.side_calls, 1).await.map(Some)
+        acquire(&account.scans, 1).await.map(Some)
+    }
+
+    /// A status call waits behind no other kind of call, because clients take a slow response for a frozen member.
+    pub(crate) async fn take_status_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
+        let Some(account) = &self.account else { return Ok(None) };
+        acquire(&account.status_calls, 1).await.map(Some)
     }
 
     /// What limits the reads from disk for all watches of the client.

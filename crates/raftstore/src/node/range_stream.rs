@@ -96,7 +96,7 @@ impl Node {
     /// [`NodeError`], immediately or as the last item of the stream.
     pub async fn scan(&self, request: ScanRequest) -> Result<BoxStream<'static, Result<ScanResponse>>> {
         check_key(&request.key)?;
-        let turn = self.take_side_turn().await?;
+        let turn = self.take_scan_turn().await?;
         self.linearize().await?;
         self.check_read(&request.key, &request.range_end, request.revision)?;
 

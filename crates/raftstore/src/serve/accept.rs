@@ -4,6 +4,7 @@ use super::authority::AuthorityFilter;
 use super::listener::{Listener, Listening};
 use super::rejection_log::Rejections;
 use crate::call_memory::{Client, ConnectionInfo, FlowsByName};
+use crate::node::Node;
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream::{self, Stream, StreamExt};
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
@@ -60,9 +61,10 @@ impl Connection {
             closing: None,
         };
 
-        if let Some(ListenerMemory { budget, flows }) = memory {
+        if let Some(ListenerMemory { budget, flows, node }) = memory {
             let open = budget.connect()?;
-            let flows = flows.join(&connection.certificate_name, address);
+            let user = if node.rights().is_enabled() { &*connection.certificate_name } else { "" };
+            let flows = flows.join(user, address);
             connection.client = Some(Client { connection: Arc::clone(open.memory()), flows });
             connection.closing = Some(async move { open.memory().closing().await }.boxed().fuse());
         }
@@ -102,7 +104,7 @@ pub(super) fn incoming(
     let revoking = tls.clone().filter(ServerTls::has_crl);
     let tls = if uses_tls { tls } else { None };
     let rejections = Arc::default();
-    let memory = memory.map(|budget| ListenerMemory { budget, flows: Arc::default() });
+    let memory = memory.map(|(budget, node)| ListenerMemory { budget, node, flows: Arc::default() });
     let accepting =
         Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };
 
@@ -139,6 +141,7 @@ struct Accepting {
 struct ListenerMemory {
     budget: Arc<MemoryBudget>,
     flows: Arc<FlowsByName>,
+    node: Node,
 }
 
 impl Accepting {

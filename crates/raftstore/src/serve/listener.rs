@@ -1,6 +1,7 @@
 //! Sockets for the URLs in etcd's `--listen-*-urls` flags.
 
 use super::request_filter::HostWhitelist;
+use crate::node::Node;
 use pintle_flowcontrol::memory::MemoryBudget;
 use std::io;
 use std::net::SocketAddr;
@@ -20,7 +21,7 @@ pub struct Listener {
     /// Whether connections use TLS.
     pub(super) tls: bool,
     pub(super) hosts: HostWhitelist,
-    pub(super) memory: Option<Arc<MemoryBudget>>,
+    pub(super) memory: Option<(Arc<MemoryBudget>, Node)>,
     /// URL of the socket.
     pub url: String,
 }
@@ -106,10 +107,11 @@ impl Listener {
         self
     }
 
-    /// Charges connections and calls to `budget`. Only for clients: a member never rejects its peers.
+    /// Charges connections and calls to `budget`. Only for clients: a member never rejects its peers. While
+    /// `node` has authentication enabled, all connections of one user count as one client.
     #[must_use]
-    pub fn with_memory_budget(mut self, budget: Arc<MemoryBudget>) -> Listener {
-        self.memory = Some(budget);
+    pub fn with_memory_budget(mut self, budget: Arc<MemoryBudget>, node: Node) -> Listener {
+        self.memory = Some((budget, node));
         self
     }
 

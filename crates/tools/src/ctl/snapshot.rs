@@ -305,9 +305,10 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         );
     } else if restored.auth != AuthSummary::default() {
         eprintln!("note: restored with {}", restored.auth);
-    } else if format != Format::Json {
+    } else {
         // The backup may be older than the first user.
-        outln!("The backup has no users, so authentication is disabled");
+        let note = "The backup has no users, so authentication is disabled";
+        if format == Format::Json { eprintln!("{note}") } else { outln!("{note}") }
     }
 
     if format == Format::Json {

@@ -20,6 +20,8 @@ pub struct Tenant {
     pub limit_bytes: u64,
     #[prost(uint64, tag = "3")]
     pub oldest_revision: u64,
+    #[prost(uint64, tag = "4")]
+    pub created_revision: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetRequest {}

@@ -58,6 +58,8 @@ struct WatchPermission {
     client: Node,
     key: Bytes,
     range_end: Bytes,
+    /// The oldest revision of the tenant when the watch began.
+    oldest_revision: u64,
     _counted: Option<OwnedSemaphorePermit>,
 }
 
@@ -151,10 +153,19 @@ impl ServerWatchStream {
 
     /// Ends the watches whose users may no longer read their keys.
     fn cancel_denied(&mut self) {
-        let denial = |(id, watch): (&i64, &OpenWatch)| Some((*id, watch.permission.check(0).err()?));
+        // A stream that was not read may have missed a revocation and a new grant. If the tenant was restored or replaced
+        // in between, its oldest revision has risen.
+        let denial = |(id, OpenWatch { permission, .. }): (&i64, &OpenWatch)| {
+            Some((*id, permission.check(signed(permission.oldest_revision.max(1))).err()?))
+        };
         let denied: Vec<_> = self.watches.iter().filter_map(denial).collect();
         for (id, error) in denied {
-            self.cancel(id, cancel_reason(error));
+            match error {
+                NodeError::Storage(Error::Compacted { revision }) => {
+                    self.cancel_compacted(id, revision.get())
+                }
+                error => self.cancel(id, cancel_reason(error)),
+            }
         }
     }
 
@@ -305,7 +316,9 @@ impl ServerWatchStream {
 
     /// Ends a watch that needs compacted revisions.
     fn cancel_compacted(&mut self, id: i64, compacted: u64) {
-        self.watches.remove(&id);
+        if let Some(watch) = self.watches.remove(&id) {
+            watch.cancel.cancel();
+        }
         self.responses.push_back(WatchResponse {
             header: Some(self.service.node.header()),
             watch_id: id,
@@ -327,6 +340,7 @@ impl WatchPermission {
         let client = service.identify(credentials, Needs::Permissions).await?;
         client.authorize(|state, user| state.check(user, |held| held.may_read(key, range_end))).await?;
         Ok(WatchPermission {
+            oldest_revision: client.oldest_revision(),
             _counted: client.count_watch(key.len() + range_end.len())?,
             client,
             key: key.clone(),

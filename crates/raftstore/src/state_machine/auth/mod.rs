@@ -88,6 +88,15 @@ impl Rights {
         Some(&self.state.roles[index])
     }
 
+    /// The users without the role `root` who may read or write any key of a tenant.
+    pub fn users_with_access(&self, tenant: &str) -> impl Iterator<Item = &str> {
+        // The byte after the slash is the digit 0.
+        let [start, end] = ['/', '0'].map(|last| format!("/{tenant}{last}").into_bytes());
+        let has_access = move |held: &Permissions| held.reach_into(&start, &end);
+        let users = self.permissions.iter().filter(move |(_, held)| held.as_ref().is_some_and(&has_access));
+        users.map(|(name, _)| name.as_str())
+    }
+
     /// Whether a lease ID is reserved for a tenant.
     fn is_tenant_lease(&self, id: i64) -> bool {
         self.state.tenants.iter().any(|tenant| lease_ids(&tenant.name).contains(&id))

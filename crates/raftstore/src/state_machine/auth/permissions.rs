@@ -83,6 +83,14 @@ impl Permissions {
         self.readable.contain(key, range_end)
     }
 
+    /// Whether the user may read or write any key from `start` on and before `end`.
+    pub(super) fn reach_into(&self, start: &[u8], end: &[u8]) -> bool {
+        let mut ranges = self.readable.0.iter().chain(&self.writable.0);
+        ranges.any(|range| {
+            range.start < end && range.end.as_ref().is_none_or(|range_end| start < &range_end[..])
+        })
+    }
+
     /// Whether the user may run both branches of a transaction.
     pub(crate) fn permits_txn(&self, state: &State, txn: &TxnRequest) -> bool {
         let mut requests = txn.success.iter().chain(&txn.failure).flat_map(|operation| &operation.request);

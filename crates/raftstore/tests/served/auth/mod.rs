@@ -62,6 +62,6 @@ fn grant_prefix(name: &str, kind: Type) -> Change {
 }
 
 async fn put_tenant(node: &Node, name: &str, limit_bytes: u64, oldest_revision: u64) {
-    let tenant = Tenant { name: name.into(), limit_bytes, oldest_revision };
+    let tenant = Tenant { name: name.into(), limit_bytes, oldest_revision, created_revision: 0 };
     node.change_rights(Change::PutTenant(tenant)).await.unwrap();
 }

@@ -128,12 +128,29 @@ fn check_choice(reader: &Reader, moment: &Moment, args: &FromArchiveArgs) -> Res
 }
 
 async fn users(reader: &Reader, moment: &Moment) -> Result<AuthState, Failure> {
-    let state = reader.users(moment).await.map_err(failed)?;
+    let mut state = reader.users(moment).await.map_err(failed)?;
     if state.enabled && state.users.is_empty() {
         return Err(Failure::with_help(
             "storage had authentication enabled, but the archiver lacked the role root to read the users",
             "restore with --discard-auth; then add the users and enable authentication before clients can connect",
         ));
+    }
+
+    // These are the newest tenants, and the keys are those of the moment.
+    let revision = moment.position.revision;
+    for tenant in &mut state.tenants {
+        let name = &tenant.name;
+        if tenant.created_revision > revision
+            && let Some(role) = state.roles.iter_mut().find(|role| role.name == *name)
+        {
+            role.key_permission.clear();
+            eprintln!(
+                "warning: the tenant {name} was added after that moment, and has no access. If any keys below /{name}/ \
+                 are its own, run `pintle ctl role grant-permission {name} readwrite /{name}/ --prefix`"
+            );
+        }
+        tenant.oldest_revision = tenant.oldest_revision.min(revision);
+        tenant.created_revision = tenant.created_revision.min(revision + 1);
     }
 
     let mut users = state.users.iter();

@@ -1,4 +1,4 @@
-//! `tenant add`. It changes nothing unless the tenant will be confined to its prefix.
+//! `tenant add`. All checks come before the first change.
 
 use super::{Access, access, change, connect, find, get, grant_prefix, page};
 use crate::ctl::args::ConnectionArgs;
@@ -39,6 +39,9 @@ pub(in crate::ctl) struct AddArgs {
     /// Don't check that the peer URLs of all members reject tenants
     #[arg(long)]
     allow_open_peer_urls: bool,
+    /// Give a new tenant the keys, the user and the role that already have its name
+    #[arg(long)]
+    adopt: bool,
 }
 
 fn size(text: &str) -> Result<u64, &'static str> {
@@ -58,6 +61,7 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     if !args.allow_open_peer_urls {
         check_peer_urls(cluster).await?;
     }
+    check_unused(&mut connection, &rights, args).await?;
     let authority = if args.no_certificate { None } else { Some(authority(flags, args)?) };
 
     create(&mut connection, &rights, args).await?;
@@ -66,6 +70,12 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
             "warning: {name} has permissions besides /{name}/; see `pintle ctl user get {name} --detail`"
         );
     }
+    for other in rights.users_with_access(name).filter(|other| other != name) {
+        eprintln!(
+            "warning: the user {other} has access below /{name}/; see `pintle ctl user get {other} --detail`"
+        );
+    }
+
     let spec = CertificateSpec::client(name, None);
     let issue = |authority: Authority| authority.issued(&format!("tenant-{name}"), &spec, clock::now());
     let files = authority.map(issue).transpose()?;
@@ -90,11 +100,8 @@ async fn create(connection: &mut Connection, rights: &Rights, args: &AddArgs) ->
         find(rights, name).cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
     tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
     if rights.user(name).is_none() {
-        let existing = page(connection, name, None).await?;
-        if existing.count > 0 {
-            eprintln!("warning: the new tenant gets {} keys that exist below /{name}/", existing.count);
-        }
         tenant.oldest_revision = hide_history(connection, name).await?;
+        tenant.created_revision = if args.adopt { 0 } else { tenant.oldest_revision };
     }
     change(connection, Change::Put(tenant)).await?;
 
@@ -121,6 +128,32 @@ async fn hide_history(connection: &mut Connection, name: &str) -> Result<u64, Fa
     connection.call(async |member| member.kv.put(put).await).await?;
     connection.call(async |member| member.kv.delete_range(delete).await).await?;
     Ok(connection.current_revision().await.map_err(failed)?.cast_unsigned())
+}
+
+/// A new tenant must not get what belongs to somebody else, such as the keys below `/registry/`.
+async fn check_unused(connection: &mut Connection, rights: &Rights, args: &AddArgs) -> Result<(), Failure> {
+    let name = &args.name;
+    let has_user = rights.user(name).is_some();
+
+    let certificate = args.cert_dir.join(format!("tenant-{name}.crt"));
+    if !has_user && certificate.exists() {
+        return Err(Failure::with_help(
+            format!("{} belongs to an earlier tenant, which would get access again", certificate.display()),
+            "revoke it with `pintle ctl revoke` and delete its files, or choose another name",
+        ));
+    }
+
+    // A tenant without a user is left by an interrupted command. It has keys only if that was a removal.
+    let is_new = find(rights, name).is_err();
+    let takes_keys = (is_new || !has_user) && page(connection, name, None).await?.count > 0;
+    let takes_rights = is_new && (has_user || rights.role(name).is_some());
+    if (takes_keys || takes_rights) && !args.adopt {
+        return Err(Failure::with_help(
+            format!("there are keys below /{name}/ already, or a user or a role with that name"),
+            "choose another name, or set --adopt to give them to the tenant",
+        ));
+    }
+    Ok(())
 }
 
 fn check_rights(rights: &Rights, name: &str) -> Result<(), Failure> {

@@ -47,6 +47,9 @@ pub(in crate::ctl) struct RestoreArgs {
     /// Timeline to restore, as `archive status` shows it
     #[arg(long, value_name = "NUMBER")]
     timeline: Option<u32>,
+    /// Allow a moment before the tenant was added, when its name may have belonged to somebody else
+    #[arg(long)]
+    from_earlier_tenant: bool,
     /// Don't ask for a confirmation
     #[arg(long)]
     yes: bool,
@@ -57,7 +60,7 @@ pub(in crate::ctl) struct RestoreArgs {
 pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Failure> {
     let name = &args.name;
     let (mut connection, rights) = connect(cluster).await?;
-    find(&rights, name)?;
+    let tenant = find(&rights, name)?;
     if !matches!(access(&rights, name), Access::Prefix | Access::Suspended) {
         return Err(failed(format!(
             "the access of {name} can't be taken away and given back\nhelp: authentication must be enabled, and \
@@ -72,6 +75,14 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
     }
     let target = args.to_time.map_or(Target::Revision(args.to_revision.unwrap_or_default()), Target::Time);
     let moment = reader.locate(target, args.timeline).await.map_err(failed)?;
+    if moment.position.revision < tenant.created_revision && !args.from_earlier_tenant {
+        return Err(Failure::with_help(
+            format!(
+                "{name} was added after {moment}, so it would get the Secrets of an earlier tenant with its name"
+            ),
+            "choose a later moment, or set --from-earlier-tenant if both are the same",
+        ));
+    }
     let archived = read(&reader, &moment, name).await?;
 
     let (count, old_count, flags) = (current.count, archived.len(), moment.flags());
