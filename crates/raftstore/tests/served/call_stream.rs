@@ -135,7 +135,7 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
     members.node(0).put(fixtures::put("k", vec![0; VALUE_BYTES])).await.unwrap();
 
     let budget = Arc::new(MemoryBudget::default());
-    let listener = socket("http").await.with_memory_budget(Arc::clone(&budget));
+    let listener = socket("http").await.with_memory_budget(Arc::clone(&budget), members.node(0).clone());
     let url = listener.url.clone();
     let options = etcd_api::Options { progress_interval: Duration::from_secs(1), ..Default::default() };
     let routes = etcd_api::routes(members.node(0).clone(), options);
