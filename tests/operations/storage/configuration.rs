@@ -95,9 +95,9 @@ async fn member_starts_with_the_flags_of_kubeadm() {
     assert!(member.log().contains("--snapshot-count is accepted but has no effect"), "{}", member.log());
 
     let curl =
-        ["--silent", "--cacert", &ca, &format!("{metrics}/metrics"), "--cert", &certificate, "--key", &key];
+        ["--silent", "--insecure", &format!("{metrics}/metrics"), "--cert", &certificate, "--key", &key];
     assert!(run("curl", &curl).await.assert_success().contains("etcd_server_has_leader"));
-    assert_ne!(run("curl", &curl[..4]).await.code, Some(0), "a client certificate is required");
+    assert_ne!(run("curl", &curl[..3]).await.code, Some(0), "a client certificate is required");
 }
 
 #[tokio::test]

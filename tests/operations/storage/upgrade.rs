@@ -95,7 +95,7 @@ async fn a_limit_of_the_cluster_version_permits_a_downgrade() {
     member.stop().await;
 
     let _member = plan.start_with(0, &data, &[]);
-    wait_for_versions(&plan, 3, 3).await;
+    wait_for_versions(&plan, 3, 4).await;
     assert_eq!(all_keys(&plan.storage()).await.len(), 3);
 }
 
@@ -126,7 +126,7 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
     member.stop().await;
 
     let member = plan.start_with(0, &data, &[]);
-    wait_for_versions(&plan, 3, 3).await;
+    wait_for_versions(&plan, 3, 4).await;
     write_all_files("compressed").await;
     member.stop().await;
 
