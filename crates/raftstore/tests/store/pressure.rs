@@ -58,7 +58,7 @@ fn an_invalid_entry_stops_the_store_and_all_reads() {
     assert_eq!(everything(&store, 0).unwrap_err(), ReadError::Stopped);
 
     let store = open();
-    // Field 15 is a command of another version.
+    // Field 13 is a command of another version.
     assert!(matches!(store.apply(next(b"\x6a\x00")), Err(ApplyError::UnknownCommand)));
     assert_eq!(store.hash().unwrap_err(), ReadError::Stopped);
 
