@@ -151,9 +151,9 @@ impl TenantsArgs {
 
             let name = format!("tenant-{number}");
             if let Some(pintle) = pintle_storage(contender) {
-                plane
-                    .ctl(pintle, &format!("tenant add {name} --limit {} --no-certificate", self.limit))
-                    .await?;
+                // The benchmark has one CA for clients and peers.
+                let flags = "--no-certificate --allow-open-peer-urls";
+                plane.ctl(pintle, &format!("tenant add {name} --limit {} {flags}", self.limit)).await?;
             }
             plane.issue_certificate(&name);
             plane.add_apiserver(&name, &deployment).await?;
