@@ -48,15 +48,18 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
     // Before it queues, where it takes memory, too.
     receive::reserve_memory(received).map_err(|_| Rejection::Memory)?;
 
-    if let Some(end) = join_heartbeat_round(server, received) {
-        metrics::counter!("pintle_held_node_heartbeats_total").increment(1);
-        received.usage.held.get_or_init(|| ());
-        // Boxed, because this future is a part of every request.
-        Box::pin(sleep_until(end)).await;
-    }
-
     let is_busy = || server.flows.is_contended() || server.flows.memory.is_tight();
     classified.admit(wait_deadline(server, received), is_busy).await
+}
+
+/// Lets the heartbeat of a node wait for the end of its round. Other requests go on at once.
+pub(super) async fn hold_heartbeat(server: &Server, received: &Received) {
+    let Some(end) = join_heartbeat_round(server, received) else { return };
+    metrics::counter!("pintle_held_node_heartbeats_total").increment(1);
+    received.usage.held.get_or_init(|| ());
+
+    // Boxed, because this future is a part of every request.
+    Box::pin(sleep_until(end)).await;
 }
 
 /// The time until which a request is held, if it renews the Lease of a node. Leases of leader elections are in other

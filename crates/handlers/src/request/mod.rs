@@ -118,8 +118,11 @@ async fn respond_to(
     // Stages wait for their turns inside of the guards, so that the deadline also ends that wait.
     let cpu = server.flows.cpu.request(&received.usage, &received.client.cpu);
 
-    // Authentication comes before all expensive work, so that unauthenticated requests stay cheap.
+    // The heartbeats of a round share all later work, also the write of their first audit events.
     let login = PendingLogin::new(&server.access.audit, received);
+    flow_control::hold_heartbeat(&server, login.request()).await;
+
+    // Authentication comes before all expensive work, so that unauthenticated requests stay cheap.
     let identified = {
         // Futures of stages are large: they are pinned, because each function that takes one would copy it.
         let work = pin!(authenticate(&server, login.request(), &open.warnings));
