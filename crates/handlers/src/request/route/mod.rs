@@ -44,19 +44,29 @@ use std::sync::Arc;
 /// Verbs of the path of one object.
 const OBJECT_VERBS: [Verb; 4] = [Verb::Get, Verb::Update, Verb::Patch, Verb::Delete];
 
-/// Whether a request is a health check, or gets one built-in object as it is stored. Their work grows only with the size
-/// of that object. All other requests run on request threads.
+/// Length up to which the path and query of a list or watch are too short for expensive selectors, in bytes.
+const SHORT_TARGET: usize = 512;
+
+/// Whether a request is a health check, or reads built-in objects as they are stored. Each of its steps handles one
+/// object, and grows only with the size of that object. All other requests run on request threads.
 pub(super) fn is_plain_read(server: &Server, received: &Received) -> bool {
     let info = &received.info;
-    if info.verb != "get" {
-        return false;
+    if !info.is_resource {
+        return info.verb == "get" && health::PATHS.iter().any(|path| info.path.starts_with(path));
     }
-    if info.is_resource {
-        return info.subresource.is_empty()
-            && asks_for_plain_object(&received.head)
-            && custom::is_built_in(&server.borrow_served(), info);
-    }
-    health::PATHS.iter().any(|path| info.path.starts_with(path))
+
+    let has_small_steps = match info.verb.as_str() {
+        "get" => true,
+        // A label selector can make the watch cache build an index.
+        "list" | "watch" => {
+            received.target().len() <= SHORT_TARGET && received.query.first("labelSelector").is_none()
+        }
+        _ => false,
+    };
+    has_small_steps
+        && info.subresource.is_empty()
+        && asks_for_plain_object(&received.head)
+        && custom::is_built_in(&server.borrow_served(), info)
 }
 
 /// Responds to an authorized request.
