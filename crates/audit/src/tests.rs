@@ -83,6 +83,7 @@ fn received(target: &str) -> Received {
             handover: Default::default(),
             last_request: Default::default(),
             unsent_changes: Default::default(),
+            opened: tokio::time::Instant::now(),
             last_heartbeat: Default::default(),
         },
         arrived: Duration::from_secs(1),

@@ -12,6 +12,7 @@ use pintle_identity::{ClientCertificate, LastToken};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// Maximum size of request headers while they are parsed, in bytes: those that [`request_target`] accepts, and
@@ -26,6 +27,8 @@ pub(super) const STREAM_WINDOW: u32 = 256 * 1024;
 pub struct ClientConnection {
     /// Remote address.
     pub address: SocketAddr,
+    /// When the TLS handshake ended.
+    pub opened: Instant,
     /// Certificate that the client sent in the handshake. It is verified by authentication, not here.
     pub certificate: Arc<ClientCertificate>,
     /// `None` for HTTP/1.1, where a header would keep the whole read buffer in memory.
@@ -90,6 +93,7 @@ pub async fn serve_connection(
     let drain = ConnectionDrain::new(&options.phases.drain);
     let client = ClientConnection {
         address,
+        opened: Instant::now(),
         certificate,
         last_token: if h2 { Some(Arc::default()) } else { None },
         cpu: Default::default(),

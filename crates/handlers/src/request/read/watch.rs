@@ -82,15 +82,14 @@ pub(super) async fn watch(
         // The CRD changed before the watch began, which would have ended it.
         Ok(_) if is_outdated(&server, &endpoint, view.placement()) => whole(Bytes::new()),
         Ok(watcher) => {
-            let draining = request.received.client.draining.clone();
+            let client = &request.received.client;
             let open = server.lifecycle.watches.open();
             let mut metrics = WatchMetrics::new(&server, &request.received, view.cluster());
             if options.shard.is_some() {
                 metrics.count_as_sharded(&endpoint);
             }
 
-            let events = WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
-                .ended_by(&request.received.client.handover)
+            let events = WatchEvents::new(watcher, encoder, &options, timeout, client, open, metrics)
                 .listed_as(listed)
                 .selected_by(converting_selection);
 

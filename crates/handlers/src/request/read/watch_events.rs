@@ -10,14 +10,14 @@ use futures_util::future::BoxFuture;
 use pintle_flowcontrol::cpu::yield_while_busy;
 use pintle_meta::Status;
 use pintle_sources::Sources;
-use pintle_transport::Handover;
+use pintle_transport::ClientConnection;
 use pintle_watchcache::{Delivery, EndReason, EventFormat, WatchEvent, Watcher};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::sync::WaitForCancellationFutureOwned;
 
 /// Events that a busy watch sends before it yields to other tasks and checks its timer.
 const STREAK_MAX: u8 = 32;
@@ -67,22 +67,25 @@ struct Interrupts {
 }
 
 impl WatchEvents {
-    /// Sends the events of `watcher` until `timeout`. After `draining` is cancelled, `open` knows the end.
+    /// Sends the events of `watcher` until `timeout`. Once the connection is drained, `open` knows the end.
     pub(super) fn new(
         watcher: Watcher,
         encoder: ResponseEncoder,
         options: &ListOptions,
         timeout: Duration,
-        draining: CancellationToken,
+        client: &ClientConnection,
         open: OpenWatch,
         metrics: WatchMetrics,
     ) -> WatchEvents {
+        // A handover ends only watches with bookmarks. Other clients might resume from a revision that is too old, or
+        // not at all, like `kubectl get --watch`.
+        let handover = options.bookmarks.then(|| Box::pin(client.handover.begun().cancelled_owned()));
         let interrupts = Interrupts {
-            timer: WatchTimer::start(timeout, options.bookmarks),
-            draining: Box::pin(draining.cancelled_owned()),
+            timer: WatchTimer::start(timeout, options.bookmarks, client.opened),
+            draining: Box::pin(client.draining.clone().cancelled_owned()),
             open,
             is_draining: false,
-            handover: None,
+            handover,
             is_handed_over: false,
         };
 
@@ -101,15 +104,6 @@ impl WatchEvents {
             is_first: true,
             is_over: false,
         }
-    }
-
-    /// Ends the watch after the handover of its connection, if its client gets bookmarks. Other clients might
-    /// resume from a revision that is too old, or not at all, like `kubectl get --watch`.
-    pub(super) fn ended_by(mut self, handover: &Handover) -> WatchEvents {
-        if self.bookmarks {
-            self.interrupts.handover = Some(Box::pin(handover.begun().cancelled_owned()));
-        }
-        self
     }
 
     /// Keeps the entry in the list of open watches until this one ends.
@@ -315,11 +309,16 @@ const BOOKMARK_INTERVAL: Duration = Duration::from_secs(25);
 const LAST_BOOKMARK_BEFORE: Duration = Duration::from_secs(2);
 
 /// Bookmark and timeout timer of one watch. One timer serves both, because there are thousands of watches.
+///
+/// The first bookmark comes after a whole interval. The later ones are due at the same times for all watches of a
+/// connection, so they share a wake-up, a TLS record and a system call. That matters because an idle kubelet with seven
+/// watches gets almost three times as many bookmarks as it sends heartbeats.
 #[derive(Debug)]
 struct WatchTimer {
     next: Pin<Box<Sleep>>,
     end: Instant,
     bookmarks: bool,
+    connection_opened: Instant,
 }
 
 /// Why the timer fired.
@@ -332,18 +331,19 @@ enum Due {
 
 impl WatchTimer {
     /// Starts the timer of a watch that ends after `timeout`.
-    fn start(timeout: Duration, bookmarks: bool) -> WatchTimer {
+    fn start(timeout: Duration, bookmarks: bool, connection_opened: Instant) -> WatchTimer {
         let now = Instant::now();
         let end = now + timeout;
-        let mut timer = WatchTimer { next: Box::pin(sleep_until(end)), end, bookmarks };
-        timer.schedule_next(now);
+        let mut timer = WatchTimer { next: Box::pin(sleep_until(end)), end, bookmarks, connection_opened };
+        timer.schedule_next(now, now + BOOKMARK_INTERVAL);
         timer
     }
 
     /// Sets an earlier end.
     fn end_at(&mut self, end: Instant) {
         self.end = self.end.min(end);
-        self.schedule_next(Instant::now());
+        let now = Instant::now();
+        self.schedule_next(now, now + BOOKMARK_INTERVAL);
     }
 
     /// Waits for the next bookmark or the end.
@@ -355,16 +355,20 @@ impl WatchTimer {
             return Poll::Ready(Due::End);
         }
 
-        self.schedule_next(now);
+        self.schedule_next(now, self.next_shared_bookmark(now));
         Poll::Ready(Due::Bookmark)
     }
 
-    /// Sets the timer to the first bookmark after `now`, or to the end.
-    fn schedule_next(&mut self, now: Instant) {
+    /// The first time after `now` at which the age of the connection is a multiple of the interval.
+    fn next_shared_bookmark(&self, now: Instant) -> Instant {
+        let intervals = (now - self.connection_opened).as_secs() / BOOKMARK_INTERVAL.as_secs();
+        self.connection_opened + Duration::from_secs((intervals + 1) * BOOKMARK_INTERVAL.as_secs())
+    }
+
+    /// Sets the timer to `bookmark`, unless the last bookmark or the end comes before that.
+    fn schedule_next(&mut self, now: Instant, bookmark: Instant) {
         let next = match self.end.checked_sub(LAST_BOOKMARK_BEFORE) {
-            Some(last_bookmark) if self.bookmarks && last_bookmark > now => {
-                last_bookmark.min(now + BOOKMARK_INTERVAL)
-            }
+            Some(last_bookmark) if self.bookmarks && last_bookmark > now => last_bookmark.min(bookmark),
             _ => self.end,
         };
         self.next.as_mut().reset(next);
@@ -376,14 +380,16 @@ mod tests {
     use super::*;
     use std::future::poll_fn;
 
-    async fn moments(timeout: u64, bookmarks: bool) -> Vec<(u64, Due)> {
-        let started = Instant::now();
-        let mut clock = WatchTimer::start(Duration::from_secs(timeout), bookmarks);
+    /// The times at which the timer of a watch fires, in seconds since its connection was opened.
+    async fn moments(start: u64, timeout: u64, bookmarks: bool) -> Vec<(u64, Due)> {
+        let opened = Instant::now();
+        tokio::time::sleep(Duration::from_secs(start)).await;
+        let mut clock = WatchTimer::start(Duration::from_secs(timeout), bookmarks, opened);
 
         let mut moments = Vec::new();
         loop {
             let due = poll_fn(|cx| clock.poll_next(cx)).await;
-            moments.push((started.elapsed().as_secs(), due));
+            moments.push((opened.elapsed().as_secs(), due));
             if due == Due::End {
                 assert_eq!(poll_fn(|cx| clock.poll_next(cx)).await, Due::End);
                 return moments;
@@ -394,7 +400,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn earlier_end_replaces_the_timeout() {
         let started = Instant::now();
-        let mut clock = WatchTimer::start(Duration::from_secs(150), false);
+        let mut clock = WatchTimer::start(Duration::from_secs(150), false, started);
         clock.end_at(started + Duration::from_secs(3));
         clock.end_at(started + Duration::from_secs(30));
         assert_eq!(poll_fn(|cx| clock.poll_next(cx)).await, Due::End);
@@ -406,9 +412,17 @@ mod tests {
         let bookmark = Due::Bookmark;
         let end = Due::End;
 
-        assert_eq!(moments(70, true).await, [(25, bookmark), (50, bookmark), (68, bookmark), (70, end)]);
-        assert_eq!(moments(10, true).await, [(8, bookmark), (10, end)]);
-        assert_eq!(moments(1, true).await, [(1, end)]);
-        assert_eq!(moments(150, false).await, [(150, end)]);
+        assert_eq!(moments(0, 70, true).await, [(25, bookmark), (50, bookmark), (68, bookmark), (70, end)]);
+        assert_eq!(moments(0, 10, true).await, [(8, bookmark), (10, end)]);
+        assert_eq!(moments(0, 1, true).await, [(1, end)]);
+        assert_eq!(moments(0, 150, false).await, [(150, end)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn watches_of_a_connection_share_all_bookmarks_but_their_first_and_last() {
+        let seconds = |moments: Vec<(u64, Due)>| moments.iter().map(|moment| moment.0).collect::<Vec<_>>();
+
+        assert_eq!(seconds(moments(7, 100, true).await), [32, 50, 75, 100, 105, 107]);
+        assert_eq!(seconds(moments(44, 70, true).await), [69, 75, 100, 112, 114]);
     }
 }

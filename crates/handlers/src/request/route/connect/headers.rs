@@ -111,6 +111,7 @@ mod tests {
             handover: Default::default(),
             last_request: Default::default(),
             unsent_changes: Arc::default(),
+            opened: tokio::time::Instant::now(),
             last_heartbeat: Arc::default(),
         };
         let front_proxy = FrontProxy::new(&pintle_config::FrontProxyConfig {
