@@ -1,5 +1,6 @@
 //! Validation of APIService (apiregistration.k8s.io), which names the server of an API group version.
 
+use super::field_rules::validate_enum;
 use pintle_meta::field::go_quote;
 use pintle_meta::{base64, names};
 use pintle_schema::validation::{
@@ -62,10 +63,7 @@ impl Validation for ApiService {
         }
 
         for condition in object.get("status.conditions").items() {
-            let status = condition.get("status");
-            if !matches!(status.text(), "True" | "False" | "Unknown") {
-                errors.push(status.not_supported(&["True", "False", "Unknown"]));
-            }
+            validate_enum(&condition.get("status"), &["True", "False", "Unknown"], errors);
         }
     }
 }

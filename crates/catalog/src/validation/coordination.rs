@@ -1,6 +1,7 @@
 //! Validation of coordination.k8s.io: Lease, LeaseCandidate, and the strategy by which the holder of a coordinated
 //! lease is chosen.
 
+use super::field_rules::required;
 use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field,
@@ -94,17 +95,12 @@ impl Validation for LeaseCandidate {
 
 /// Upstream: coordination.ValidateLeaseCandidateSpec
 fn validate_lease_candidate_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let lease_name = spec.get("leaseName");
-    if lease_name.text().is_empty() {
-        errors.push(lease_name.required(""));
-    }
+    required(&spec.get("leaseName"), errors);
 
     let emulation_field = spec.get("emulationVersion");
     let binary_field = spec.get("binaryVersion");
     let emulation_version = parse_version(&emulation_field, errors);
-    if binary_field.text().is_empty() {
-        errors.push(binary_field.required(""));
-    }
+    required(&binary_field, errors);
     let binary_version = parse_version(&binary_field, errors);
 
     if !binary_field.text().is_empty()

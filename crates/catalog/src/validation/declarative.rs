@@ -39,15 +39,6 @@ pub(super) fn validate_union(union: &FieldValue<'_>, members: &[&str], errors: &
     }
 }
 
-/// Name that is required.
-pub(super) fn required_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
-    if name.text().is_empty() {
-        errors.push(name.required(""));
-    } else {
-        errors.extend(name.each_invalid(rule(name.text())));
-    }
-}
-
 /// Immutable value.
 pub(super) fn validate_immutable(value: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     if !value.is_equal(old) {

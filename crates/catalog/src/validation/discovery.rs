@@ -1,5 +1,6 @@
 //! Validation of EndpointSlice and its endpoints, in discovery.k8s.io.
 
+use super::field_rules::{optional_name, required_enum};
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{ip_warning, legacy_ip_errors, validate_endpoint_ip};
 use pintle_meta::{Value, names, net};
@@ -74,11 +75,7 @@ fn validate_endpoint_slice(
     validate_object_meta(object, ctx, errors);
 
     let ty = object.get("addressType");
-    match ty.text() {
-        "IPv4" | "IPv6" | "FQDN" => {}
-        "" => errors.push(ty.required("")),
-        _ => errors.push(ty.not_supported(&["FQDN", "IPv4", "IPv6"])),
-    }
+    required_enum(&ty, &["FQDN", "IPv4", "IPv6"], errors);
     validate_ports(&object.get("ports"), errors);
 
     let errors_before = errors.len();
@@ -100,9 +97,7 @@ fn validate_ports(ports: &FieldValue<'_>, errors: &mut ErrorList) {
     for port in ports.items() {
         let name = port.get("name");
         let protocol = port.get("protocol");
-        if !name.text().is_empty() {
-            errors.extend(name.each_invalid(names::dns1123_label(name.text())));
-        }
+        optional_name(&name, names::dns1123_label, errors);
         if !seen.add(port.value().text_at(&["name"])) {
             errors.push(name.duplicate());
         }

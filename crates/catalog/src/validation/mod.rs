@@ -18,6 +18,7 @@ mod declarative;
 mod discovery;
 mod events;
 mod expressions;
+mod field_rules;
 mod flowcontrol;
 mod networking;
 mod node;

@@ -1,5 +1,6 @@
 //! Validation of RuntimeClass, in node.k8s.io.
 
+use super::field_rules::required_name;
 use crate::validation::node_labels;
 use crate::validation::pod::{PodOptions, validate_overhead, validate_tolerations};
 use pintle_meta::names;
@@ -26,12 +27,7 @@ impl Validation for RuntimeClass {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         validate_object_meta_with_any_finalizer(object, ctx, errors);
 
-        let handler = object.get("handler");
-        if handler.text().is_empty() {
-            errors.push(handler.required(""));
-        } else {
-            errors.extend(handler.each_invalid(names::dns1123_label(handler.text())));
-        }
+        required_name(&object.get("handler"), names::dns1123_label, errors);
 
         let pod_fixed = object.get("overhead.podFixed");
         if pod_fixed.is_set() {

@@ -1,5 +1,6 @@
 //! Validation of PodDisruptionBudget, in the group policy. Its metadata has the common rules only.
 
+use super::field_rules::optional_enum;
 use crate::validation::apps::{
     at_most_100_percent, non_negative_each, validate_positive_int_or_percent, validate_ratcheted_selector,
 };
@@ -61,10 +62,7 @@ fn validate_pod_disruption_budget_spec(
 
     validate_ratcheted_selector(&spec.get("selector"), old_selector, errors);
 
-    let policy = spec.get("unhealthyPodEvictionPolicy");
-    if policy.is_set() && !matches!(policy.text(), "IfHealthyBudget" | "AlwaysAllow") {
-        errors.push(policy.not_supported(&["AlwaysAllow", "IfHealthyBudget"]));
-    }
+    optional_enum(&spec.get("unhealthyPodEvictionPolicy"), &["AlwaysAllow", "IfHealthyBudget"], errors);
 }
 
 #[cfg(test)]

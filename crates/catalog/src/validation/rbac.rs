@@ -1,5 +1,6 @@
 //! Validation of roles and their bindings, in rbac.authorization.k8s.io.
 
+use super::field_rules::{optional_name, required, required_name};
 use crate::validation::selectors;
 use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::validation::{
@@ -151,11 +152,7 @@ impl Validation for Binding {
             _ => errors.push(kind.not_supported(&["ClusterRole"])),
         }
 
-        if name.text().is_empty() {
-            errors.push(name.required(""));
-        } else {
-            errors.extend(name.each_invalid(names::path_segment_name(name.text())));
-        }
+        required_name(&name, names::path_segment_name, errors);
 
         object
             .get("subjects")
@@ -193,15 +190,11 @@ fn validate_role_binding_subject(subject: &FieldValue<'_>, namespaced: bool, err
     let kind = subject.get("kind");
     let name = subject.get("name");
     let group = subject.get("apiGroup");
-    if name.text().is_empty() {
-        errors.push(name.required(""));
-    }
+    required(&name, errors);
 
     match kind.text() {
         "ServiceAccount" => {
-            if !name.text().is_empty() {
-                errors.extend(name.each_invalid(names::dns1123_subdomain(name.text())));
-            }
+            optional_name(&name, names::dns1123_subdomain, errors);
             if !group.text().is_empty() {
                 errors.push(group.not_supported(&[""]));
             }

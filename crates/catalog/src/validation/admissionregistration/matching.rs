@@ -1,6 +1,7 @@
 //! Rules that select requests for policies and webhooks.
 
-use super::{optional_enum, required_enum_pointer};
+use super::required_enum_pointer;
+use crate::validation::field_rules::{optional_enum, required, validate_enum};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector};
@@ -63,9 +64,7 @@ fn validate_named_rule_with_operations(rule: &FieldValue<'_>, errors: &mut Error
 pub(super) fn validate_rule_with_operations(rule: &FieldValue<'_>, errors: &mut ErrorList) {
     validate_wildcard_or_items(&rule.get("operations"), "operations", errors);
     for operation in rule.get("operations").items() {
-        if !OPERATIONS.contains(&operation.text()) {
-            errors.push(operation.not_supported(&OPERATIONS));
-        }
+        validate_enum(&operation, &OPERATIONS, errors);
     }
 
     validate_wildcard_or_items(&rule.get("apiGroups"), "API groups", errors);
@@ -80,9 +79,7 @@ pub(super) fn validate_rule_with_operations(rule: &FieldValue<'_>, errors: &mut 
 
 /// Checks that the list is not empty, and that `*` is its only item.
 fn validate_wildcard_or_items(list: &FieldValue<'_>, what: &str, errors: &mut ErrorList) {
-    if list.is_empty() {
-        errors.push(list.required(""));
-    }
+    required(list, errors);
     if list.len() > 1 && contains(list, "*") {
         errors.push(list.invalid(format!("if '*' is present, must not specify other {what}")));
     }
@@ -97,9 +94,7 @@ fn contains(list: &FieldValue<'_>, word: &str) -> bool {
 ///
 /// Upstream: admissionregistration.validateResources
 fn validate_resources(list: &FieldValue<'_>, errors: &mut ErrorList) {
-    if list.is_empty() {
-        errors.push(list.required(""));
-    }
+    required(list, errors);
 
     let mut with_wildcard_subresource = Lookup::new();
     let mut with_wildcard_resource = Lookup::new();

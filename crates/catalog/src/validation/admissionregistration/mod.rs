@@ -9,6 +9,7 @@ mod webhook_configuration;
 
 pub use webhook_configuration::{excluded_resources_named_by_rule, is_excluded_resource};
 
+use super::field_rules::optional_enum;
 use crate::feature_gates::Gate;
 use pintle_meta::Object;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -34,21 +35,9 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
     Some(Box::new(WithReservedNames(validation)))
 }
 
-/// Required value out of `allowed`.
-fn required_enum(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
-    if field.is_empty() { errors.push(field.required("")) } else { optional_enum(field, allowed, errors) }
-}
-
-/// [`required_enum`] of a Go pointer, for which an empty text counts as set.
+/// `required_enum` of a Go pointer, for which an empty text counts as set.
 fn required_enum_pointer(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
     if field.is_set() { optional_enum(field, allowed, errors) } else { errors.push(field.required("")) }
-}
-
-/// Optional value out of `allowed`.
-fn optional_enum(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
-    if field.is_set() && !allowed.contains(&field.text()) {
-        errors.push(field.not_supported(allowed));
-    }
 }
 
 /// Suffix of the names of all objects in a `staticManifestsDir`.

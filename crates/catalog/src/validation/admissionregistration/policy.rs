@@ -1,9 +1,10 @@
 //! ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
 use super::conditions::{compile_error, validate_expression, validate_match_conditions, validate_variable};
-use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, matching, required_enum, required_enum_pointer};
+use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, matching, required_enum_pointer};
 use crate::admission_expressions::{Compiler, Purpose};
 use crate::validation::expressions::compatibility;
+use crate::validation::field_rules::{optional_enum, required, required_enum};
 use pintle_cel::Compatibility;
 use pintle_meta::{GroupVersion, Object, Value, names};
 use pintle_schema::JsonPath;
@@ -136,10 +137,7 @@ fn validate_policy_spec(
     if constraints.is_set() {
         matching::validate_match_resources(&constraints, errors);
         // The types in expressions follow from the rules.
-        let resource_rules = constraints.get("resourceRules");
-        if resource_rules.is_empty() {
-            errors.push(resource_rules.required(""));
-        }
+        required(&constraints.get("resourceRules"), errors);
         validate_constraints(&constraints, errors);
     } else {
         errors.push(constraints.required(""));
@@ -217,7 +215,7 @@ fn validate_validation(validation: &FieldValue<'_>, compiler: &Compiler, errors:
         errors.push(message.invalid("must not contain line breaks"));
     }
 
-    super::optional_enum(&validation.get("reason"), &REASONS, errors);
+    optional_enum(&validation.get("reason"), &REASONS, errors);
 }
 
 /// Upstream: admissionregistration.validateAuditAnnotation
@@ -268,10 +266,7 @@ fn validate_audit_annotations(
 /// Upstream: admissionregistration.validateFieldRef
 fn validate_policy_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     for warning in status.get("typeChecking.expressionWarnings").items() {
-        let text = warning.get("warning");
-        if text.is_empty() {
-            errors.push(text.required(""));
-        }
+        required(&warning.get("warning"), errors);
 
         let field_ref = warning.get("fieldRef");
         let path = field_ref.text().trim();

@@ -1,6 +1,7 @@
 //! ValidatingAdmissionPolicyBinding and MutatingAdmissionPolicyBinding.
 
-use super::{matching, optional_enum};
+use super::matching;
+use crate::validation::field_rules::{optional_enum, required_enum, required_name};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
@@ -66,12 +67,7 @@ impl Validation for MutatingAdmissionPolicyBinding {
 
 /// Fields that both kinds of binding have.
 fn validate_binding_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let policy_name = spec.get("policyName");
-    if policy_name.is_empty() {
-        errors.push(policy_name.required(""));
-    } else {
-        errors.extend(policy_name.each_invalid(names::dns1123_subdomain(policy_name.text())));
-    }
+    required_name(&spec.get("policyName"), names::dns1123_subdomain, errors);
 
     if spec.get("paramRef").is_set() {
         validate_param_ref(&spec.get("paramRef"), errors);
@@ -105,12 +101,7 @@ fn validate_param_ref(reference: &FieldValue<'_>, errors: &mut ErrorList) {
         errors.push(reference.required("one of name or selector must be specified"));
     }
 
-    let not_found_action = reference.get("parameterNotFoundAction");
-    match not_found_action.text() {
-        "" => errors.push(not_found_action.required("")),
-        "Deny" | "Allow" => {}
-        _ => errors.push(not_found_action.not_supported(&["Deny", "Allow"])),
-    }
+    required_enum(&reference.get("parameterNotFoundAction"), &["Deny", "Allow"], errors);
 }
 
 /// Upstream: admissionregistration.validateValidationActions

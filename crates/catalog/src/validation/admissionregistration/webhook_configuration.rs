@@ -1,9 +1,10 @@
 //! ValidatingWebhookConfiguration and MutatingWebhookConfiguration.
 
 use super::matching::{MATCH_POLICIES, validate_rule_with_operations};
-use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, conditions, optional_enum};
+use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, conditions};
 use crate::feature_gates::Gate;
 use crate::validation::expressions::compatibility;
+use crate::validation::field_rules::optional_enum;
 use crate::validation::webhook;
 use pintle_cel::Compatibility;
 use pintle_meta::{GroupResource, Value, names};

@@ -4,6 +4,7 @@ use super::options::Options;
 use super::schema;
 use super::versions::{self, SchemaLocation, validate_columns, validate_subresources, validate_version};
 use crate::cells::is_set;
+use crate::validation::field_rules::required_enum;
 use crate::validation::webhook;
 use pintle_meta::names::{self, dns1035_label};
 use pintle_meta::{FieldError, Value, base64};
@@ -14,12 +15,7 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 pub(super) fn validate_spec(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
     validate_group(&spec.get("group"), errors);
 
-    let scope = spec.get("scope");
-    match scope.text() {
-        "" => errors.push(scope.required("")),
-        "Cluster" | "Namespaced" => {}
-        _ => errors.push(scope.not_supported(&["Cluster", "Namespaced"])),
-    }
+    required_enum(&spec.get("scope"), &["Cluster", "Namespaced"], errors);
 
     // A missing value means true in the storage version.
     let preserve = spec.get("preserveUnknownFields");
@@ -180,11 +176,7 @@ fn validate_conversion(conversion: &FieldValue<'_>, options: &Options<'_>, error
     }
 
     let strategy = conversion.get("strategy");
-    match strategy.text() {
-        "" => errors.push(strategy.required("")),
-        "None" | "Webhook" => {}
-        _ => errors.push(strategy.not_supported(&["None", "Webhook"])),
-    }
+    required_enum(&strategy, &["None", "Webhook"], errors);
 
     let client_config = conversion.get("webhookClientConfig");
     let review_versions = conversion.get("conversionReviewVersions");

@@ -2,6 +2,7 @@
 
 use super::options::Options;
 use super::schema;
+use crate::validation::field_rules::required;
 use pintle_meta::field::is_printable;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::structural::{SchemaType, Structural};
@@ -120,9 +121,7 @@ pub(super) fn validate_columns(columns: &FieldValue<'_>, errors: &mut ErrorList)
         let format = column.get("format");
         let path = column.get("JSONPath");
 
-        if name.is_empty() {
-            errors.push(name.required(""));
-        }
+        required(&name, errors);
 
         let detail = format!("must be one of {}", COLUMN_TYPES.join(","));
         if ty.is_empty() {

@@ -10,6 +10,7 @@ mod replica_set;
 mod rolling_update;
 mod stateful_set;
 
+use super::field_rules::validate_enum;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::{LabelSelector, Object, Value, names};
 use pintle_schema::Validation;
@@ -164,10 +165,7 @@ fn validate_replica_set_template(spec: &FieldValue<'_>, options: &PodOptions<'_>
 
 /// `restartPolicy` is Always, and there is no `activeDeadlineSeconds`.
 fn validate_restart_always(template: &FieldValue<'_>, kind: &str, errors: &mut ErrorList) {
-    let policy = template.get("spec.restartPolicy");
-    if policy.text() != "Always" {
-        errors.push(policy.not_supported(&["Always"]));
-    }
+    validate_enum(&template.get("spec.restartPolicy"), &["Always"], errors);
 
     let deadline = template.get("spec.activeDeadlineSeconds");
     if deadline.is_set() {

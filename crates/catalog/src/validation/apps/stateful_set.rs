@@ -6,6 +6,7 @@ use super::{
 };
 use crate::feature_gates::Gate;
 use crate::validation::core::{claim_warnings, validate_persistent_volume_claim_spec};
+use crate::validation::field_rules::validate_enum;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::{LabelSelector, UngatedChange, Value, names};
 use pintle_schema::Lookup;
@@ -178,9 +179,7 @@ fn validate_retention_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
         return;
     }
     for when in [policy.get("whenDeleted"), policy.get("whenScaled")] {
-        if !matches!(when.text(), "Retain" | "Delete") {
-            errors.push(when.not_supported(&["Retain", "Delete"]));
-        }
+        validate_enum(&when, &["Retain", "Delete"], errors);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Metrics of an autoscaler: a type, its source, and the target value.
 
 use super::{VersionRule, validate_object_reference, validate_path_segment};
+use crate::validation::field_rules::validate_enum;
 use crate::validation::pod::validate_container_resource_name;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
@@ -28,9 +29,7 @@ pub(super) fn validate_metric_spec(
     if ty.text().is_empty() {
         errors.push(ty.required("must specify a metric source type"));
     }
-    if !TYPES.contains(&ty.text()) {
-        errors.push(ty.not_supported(&TYPES));
-    }
+    validate_enum(&ty, &TYPES, errors);
 
     // Like kube-apiserver, validate only the first source that is set.
     let set_sources = || SOURCES.iter().filter(|(source, _)| metric.get(source).is_set());

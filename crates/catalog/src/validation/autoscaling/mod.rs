@@ -3,6 +3,7 @@
 
 mod metrics;
 
+use super::field_rules::{optional_enum, validate_enum};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::apps::non_negative_each;
 use metrics::validate_metric_spec;
@@ -155,10 +156,7 @@ fn validate_scaling_rules(rules: &FieldValue<'_>, errors: &mut ErrorList) {
         errors.push(window.invalid(format!("must be less than or equal to {WINDOW_MAX}")));
     }
 
-    let select_policy = rules.get("selectPolicy");
-    if select_policy.is_set() && !matches!(select_policy.text(), "Max" | "Min" | "Disabled") {
-        errors.push(select_policy.not_supported(&["Disabled", "Max", "Min"]));
-    }
+    optional_enum(&rules.get("selectPolicy"), &["Disabled", "Max", "Min"], errors);
 
     let policies = rules.get("policies");
     if policies.is_empty() {
@@ -175,9 +173,7 @@ fn validate_scaling_rules(rules: &FieldValue<'_>, errors: &mut ErrorList) {
 fn validate_scaling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
     let ty = policy.get("type");
     let period = policy.get("periodSeconds");
-    if !matches!(ty.text(), "Pods" | "Percent") {
-        errors.push(ty.not_supported(&["Percent", "Pods"]));
-    }
+    validate_enum(&ty, &["Percent", "Pods"], errors);
 
     for number in [&policy.get("value"), &period] {
         if number.int() <= 0 {

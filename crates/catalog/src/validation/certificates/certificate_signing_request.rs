@@ -1,6 +1,7 @@
 //! CertificateSigningRequest. An update may keep errors of the old object.
 
 use super::{pkcs10, validate_signer_name};
+use crate::validation::field_rules::{required, required_enum};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, base64};
 use pintle_schema::Lookup;
@@ -124,9 +125,7 @@ fn validate_certificate_signing_request(
 
 fn validate_usages(usages: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     let old = old.map_or(&[][..], |old| old.list());
-    if usages.is_empty() {
-        errors.push(usages.required(""));
-    }
+    required(usages, errors);
 
     if !old.iter().any(is_unknown) {
         let unknown = usages.items().filter(|usage| is_unknown(usage.value()));
@@ -242,11 +241,7 @@ pub(super) fn validate_conditions(
 
 fn validate_status(status: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
     let allowed: &[&str] = if FINAL.contains(&ty) { &["True"] } else { &["False", "True", "Unknown"] };
-    if status.text().is_empty() {
-        errors.push(status.required(""));
-    } else if !allowed.contains(&status.text()) {
-        errors.push(status.not_supported(allowed));
-    }
+    required_enum(status, allowed, errors);
 }
 
 /// Conditions that cannot be removed, or are added through `approval` only.

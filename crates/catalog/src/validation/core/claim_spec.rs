@@ -1,5 +1,6 @@
 //! Spec of a PersistentVolumeClaim or of a claim template.
 
+use crate::validation::field_rules::{optional_enum, optional_name};
 use crate::validation::selectors;
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, positive_quantity, validate_label_selector};
@@ -25,10 +26,7 @@ pub(in crate::validation) fn validate_persistent_volume_claim_spec(
     validate_storage_request(spec, errors);
     validate_class_name(&spec.get("storageClassName"), errors);
 
-    let volume_mode = spec.get("volumeMode");
-    if volume_mode.is_set() && !matches!(volume_mode.text(), "Block" | "Filesystem") {
-        errors.push(volume_mode.not_supported(&["Block", "Filesystem"]));
-    }
+    optional_enum(&spec.get("volumeMode"), &["Block", "Filesystem"], errors);
 
     validate_data_sources(spec, old, errors);
     validate_class_name(&spec.get("volumeAttributesClassName"), errors);
@@ -77,9 +75,7 @@ fn validate_storage_request(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 fn validate_class_name(class: &FieldValue<'_>, errors: &mut ErrorList) {
-    if !class.text().is_empty() {
-        errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
-    }
+    optional_name(class, names::dns1123_subdomain, errors);
 }
 
 /// `dataSource` and `dataSourceRef`, which must agree.
@@ -123,10 +119,7 @@ fn validate_data_source(source: &FieldValue<'_>, old: Option<&FieldValue<'_>>, e
         errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
     }
 
-    let namespace = source.try_get("namespace");
-    if !namespace.text().is_empty() {
-        errors.extend(namespace.each_invalid(names::dns1123_label(namespace.text())));
-    }
+    optional_name(&source.try_get("namespace"), names::dns1123_label, errors);
 }
 
 /// Whether the old claim has an `apiGroup`, which was not validated at first.

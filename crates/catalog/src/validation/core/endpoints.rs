@@ -2,6 +2,7 @@
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{ip_warning, validate_endpoint_ip, validate_legacy_ip};
+use crate::validation::field_rules::{optional_name, required_enum};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
@@ -79,9 +80,7 @@ fn validate_endpoint_address(address: &FieldValue<'_>, gates: FeatureGates, erro
     let node_name = address.get("nodeName");
 
     validate_legacy_ip(&ip, &Lookup::new(), gates, errors);
-    if !hostname.text().is_empty() {
-        errors.extend(hostname.each_invalid(names::dns1123_label(hostname.text())));
-    }
+    optional_name(&hostname, names::dns1123_label, errors);
     if node_name.is_set() {
         errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
     }
@@ -109,11 +108,7 @@ fn validate_endpoint_port(port: &FieldValue<'_>, require_name: bool, errors: &mu
 
 /// Protocol of a port.
 pub(super) fn validate_protocol(protocol: &FieldValue<'_>, errors: &mut ErrorList) {
-    match protocol.text() {
-        "TCP" | "UDP" | "SCTP" => {}
-        "" => errors.push(protocol.required("")),
-        _ => errors.push(protocol.not_supported(&["SCTP", "TCP", "UDP"])),
-    }
+    required_enum(protocol, &["SCTP", "TCP", "UDP"], errors);
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! PodLogOptions: query parameters of the `log` subresource.
 
 use crate::feature_gates::Gate;
+use crate::validation::field_rules::validate_enum;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field,
 };
@@ -37,9 +38,7 @@ impl Validation for PodLogOptions {
             return;
         }
 
-        if !STREAMS.contains(&stream.text()) {
-            errors.push(stream.not_supported(&STREAMS));
-        }
+        validate_enum(&stream, &STREAMS, errors);
         if stream.text() != "All" && object.get("tailLines").is_set() {
             errors.push(object.forbidden("`tailLines` and specific `stream` are mutually exclusive for now"));
         }

@@ -1,6 +1,7 @@
 //! ReplicationController.
 
 use crate::validation::apps::{template_warnings, workload_warnings};
+use crate::validation::field_rules::{required, validate_enum};
 use crate::validation::pod::{PodOptions, validate_pod_template_spec};
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, Value};
@@ -66,9 +67,7 @@ fn validate_replication_controller_spec(
 
     let selector = spec.get("selector");
     let replicas = spec.get("replicas");
-    if selector.is_empty() {
-        errors.push(selector.required(""));
-    }
+    required(&selector, errors);
     if replicas.is_set() {
         validate_nonnegative_field(&replicas, errors);
     } else {
@@ -87,10 +86,7 @@ fn validate_replication_controller_spec(
     }
     validate_pod_template_spec(&pod_template, options, errors);
 
-    let policy = pod_template.get("spec.restartPolicy");
-    if policy.text() != "Always" {
-        errors.push(policy.not_supported(&["Always"]));
-    }
+    validate_enum(&pod_template.get("spec.restartPolicy"), &["Always"], errors);
 
     let deadline = pod_template.get("spec.activeDeadlineSeconds");
     if deadline.is_set() {

@@ -1,6 +1,7 @@
 //! Health of volumes, in the status of pods and of PersistentVolumeClaims.
 
 use crate::validation::declarative::{unique, validate_max_items};
+use crate::validation::field_rules::required_enum;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_condition_reason};
 
@@ -50,12 +51,7 @@ pub(super) fn validate_volume_health_status(health: &FieldValue<'_>, errors: &mu
 
     unique(&conditions, "status,reason", errors);
     for condition in conditions.items() {
-        let status = condition.get("status");
-        if status.is_empty() {
-            errors.push(status.required(""));
-        } else if !STATUSES.contains(&status.text()) {
-            errors.push(status.not_supported(&STATUSES));
-        }
+        required_enum(&condition.get("status"), &STATUSES, errors);
 
         validate_condition_reason(&condition.get("reason"), REASON_MAX, errors);
 

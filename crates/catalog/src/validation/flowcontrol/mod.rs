@@ -4,6 +4,7 @@
 mod flow_schema;
 mod priority_level_configuration;
 
+use super::field_rules::required;
 use crate::bootstrap;
 use pintle_meta::{Object, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -31,9 +32,7 @@ fn validate_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
         if !seen.add(value.text_at(&["type"])) {
             errors.push(ty.duplicate());
         }
-        if ty.text().is_empty() {
-            errors.push(ty.required(""));
-        }
+        required(&ty, errors);
     }
 }
 

@@ -3,6 +3,7 @@
 use super::validate_typed_reference;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::addresses::{load_balancer_warnings, validate_legacy_ip};
+use crate::validation::field_rules::required;
 use pintle_meta::names::{self, NameRule};
 use pintle_meta::net::parse_ip;
 use pintle_meta::{FieldError, Value};
@@ -215,9 +216,7 @@ fn validate_ingress_rule_value(rule: &FieldValue<'_>, service_name_rule: NameRul
     }
 
     let paths = http.get("paths");
-    if paths.is_empty() {
-        errors.push(paths.required(""));
-    }
+    required(&paths, errors);
     paths.items().for_each(|path| validate_http_ingress_path(&path, service_name_rule, errors));
 }
 

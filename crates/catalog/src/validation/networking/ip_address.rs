@@ -1,6 +1,6 @@
 //! IPAddress: its name is the address in canonical form.
 
-use super::validate_path_segment;
+use crate::validation::field_rules::{optional_name, required_name};
 use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
@@ -25,11 +25,9 @@ impl Validation for IpAddress {
 
         let group = parent.get("group");
         let namespace = parent.get("namespace");
-        if !group.text().is_empty() {
-            errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
-        }
-        validate_path_segment(&parent.get("resource"), errors);
-        validate_path_segment(&parent.get("name"), errors);
+        optional_name(&group, names::dns1123_subdomain, errors);
+        required_name(&parent.get("resource"), names::path_segment_name, errors);
+        required_name(&parent.get("name"), names::path_segment_name, errors);
         errors.extend(namespace.each_invalid(names::path_segment_name(namespace.text())));
     }
 

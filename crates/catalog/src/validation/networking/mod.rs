@@ -6,6 +6,7 @@ mod ip_address;
 mod network_policy;
 mod service_cidr;
 
+use super::field_rules::required_name;
 use pintle_meta::names;
 use pintle_schema::Validation;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -30,15 +31,6 @@ fn validate_typed_reference(reference: &FieldValue<'_>, errors: &mut ErrorList) 
     if group.is_set() {
         errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
     }
-    validate_path_segment(&reference.get("kind"), errors);
-    validate_path_segment(&reference.get("name"), errors);
-}
-
-/// Required text that is valid in a URL path.
-fn validate_path_segment(name: &FieldValue<'_>, errors: &mut ErrorList) {
-    if name.text().is_empty() {
-        errors.push(name.required(""));
-    } else {
-        errors.extend(name.each_invalid(names::path_segment_name(name.text())));
-    }
+    required_name(&reference.get("kind"), names::path_segment_name, errors);
+    required_name(&reference.get("name"), names::path_segment_name, errors);
 }

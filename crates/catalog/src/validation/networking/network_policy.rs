@@ -2,6 +2,7 @@
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::legacy_cidr_errors;
+use crate::validation::field_rules::optional_enum;
 use crate::validation::selectors;
 use pintle_meta::net::Cidr;
 use pintle_meta::{UngatedChange, Value, names};
@@ -117,9 +118,7 @@ fn validate_network_policy_port(policy_port: &FieldValue<'_>, gates: FeatureGate
     let protocol = policy_port.get("protocol");
     let port = policy_port.get("port");
     let end_port = policy_port.get("endPort");
-    if protocol.is_set() && !matches!(protocol.text(), "TCP" | "UDP" | "SCTP") {
-        errors.push(protocol.not_supported(&["TCP", "UDP", "SCTP"]));
-    }
+    optional_enum(&protocol, &["TCP", "UDP", "SCTP"], errors);
 
     match port.value() {
         Value::Int(number) => {

@@ -27,13 +27,14 @@ pub(super) use resources::{
 };
 pub(super) use scheduling::{validate_node_selector, validate_taint_effect, validate_tolerations};
 pub(super) use security::validate_profiles_match;
-pub(super) use steps::{required, required_name, validate_id};
+pub(super) use steps::validate_id;
 pub(super) use volumes::{
     is_iscsi_name, validate_csi_driver_name, validate_path_no_backsteps, validate_shared_source,
     validate_template_object_meta,
 };
 pub(super) use warnings::{pod_warnings, warnings_for_pod_template};
 
+use super::field_rules::{matches_rule, optional_name, required_enum, required_name};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::declarative::Rule::{
     self, Custom, EachItem, Field, MaxItems, Minimum, Required, RequiredPointer, Unique,
@@ -45,7 +46,6 @@ use pintle_schema::Lookup;
 use pintle_schema::validation::{self, ErrorList, FieldValue, ValidationContext, validate_labels};
 use resources::Claims;
 use std::cell::RefCell;
-use steps::{matches_rule, optional_name, required_enum};
 
 /// Metadata and spec of a pod template.
 ///

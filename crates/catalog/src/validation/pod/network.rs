@@ -1,9 +1,10 @@
 //! DNS, host names and user namespaces of pods.
 
 use super::PodOptions;
-use super::steps::{matches_rule, visit_containers};
+use super::steps::visit_containers;
 use crate::feature_gates::Gate;
 use crate::validation::addresses::validate_legacy_ip;
+use crate::validation::field_rules::matches_rule;
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};

@@ -1,6 +1,6 @@
 //! Downward API: fields of the pod and resources of a container, in environment variables and files.
 
-use super::steps::required;
+use crate::validation::field_rules::required;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 

@@ -8,6 +8,7 @@ use super::taints::validate_device_toleration;
 use super::validate_slice;
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::{Rule, validate_rules};
+use crate::validation::field_rules::required_enum;
 use crate::validation::pod::{validate_csi_driver_name, validate_node_selector};
 use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::Lookup;
@@ -52,12 +53,7 @@ pub(super) fn validate_allocation_result(
 
     // Configuration of the claim and of its device class.
     validate_slice(&allocation.get("devices.config"), 2 * ITEMS_MAX, errors, |config, errors| {
-        let source = config.get("source");
-        match source.text() {
-            "FromClaim" | "FromClass" => {}
-            "" => errors.push(source.required("")),
-            _ => errors.push(source.not_supported(&["FromClaim", "FromClass"])),
-        }
+        required_enum(&config.get("source"), &["FromClaim", "FromClass"], errors);
         validate_request_name_refs(&config.get("requests"), devices, errors);
         validate_device_configuration(config, errors);
     });

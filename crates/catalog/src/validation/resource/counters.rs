@@ -4,6 +4,7 @@ use super::names::{validate_label, validate_label_key};
 use super::{by_name, validate_map, validate_set};
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::{Rule, validate_rules};
+use crate::validation::field_rules::required;
 use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::collections::HashMap;
@@ -87,9 +88,7 @@ fn validate_named_counters(name: &FieldValue<'_>, counters: &FieldValue<'_>, err
         validate_label(name, errors);
     }
 
-    if counters.is_empty() {
-        errors.push(counters.required(""));
-    }
+    required(counters, errors);
     validate_map(counters, COUNTERS_MAX, errors, validate_label_key, |_, _| {});
 }
 

@@ -1,5 +1,6 @@
 //! Names of devices, pools, attributes and capacities.
 
+use crate::validation::field_rules::required_name;
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, names};
@@ -20,11 +21,7 @@ pub(super) fn validate_label_key(map: &FieldValue<'_>, key: &str, errors: &mut E
 
 /// Required DNS subdomain.
 pub(super) fn validate_subdomain(field: &FieldValue<'_>, errors: &mut ErrorList) {
-    if field.is_empty() {
-        errors.push(field.required(""));
-    } else {
-        errors.extend(field.each_invalid(names::dns1123_subdomain(field.text())));
-    }
+    required_name(field, names::dns1123_subdomain, errors);
 }
 
 /// Pool name: DNS subdomains between slashes.

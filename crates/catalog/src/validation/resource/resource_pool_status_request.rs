@@ -5,9 +5,10 @@ use crate::validation::declarative::Rule::{
     self, EachItem, Field, MaxItems, Minimum, Required, RequiredPointer, Unique,
 };
 use crate::validation::declarative::{
-    driver_name_errors, optional_name, required_name, unique, validate_immutable, validate_max_items,
-    validate_maximum, validate_minimum, validate_pool_name, validate_rules,
+    driver_name_errors, optional_name, unique, validate_immutable, validate_max_items, validate_maximum,
+    validate_minimum, validate_pool_name, validate_rules,
 };
+use crate::validation::field_rules::required_name;
 use pintle_meta::{UngatedChange, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_immutable_field,

@@ -1,5 +1,6 @@
 //! Device taints and tolerations.
 
+use crate::validation::field_rules::required_enum;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -23,11 +24,7 @@ pub(super) fn validate_key_and_value(taint: &FieldValue<'_>, errors: &mut ErrorL
 
 /// Effect of a taint.
 pub(super) fn validate_effect(effect: &FieldValue<'_>, errors: &mut ErrorList) {
-    if effect.is_empty() {
-        errors.push(effect.required(""));
-    } else if !EFFECTS.contains(&effect.text()) {
-        errors.push(effect.not_supported(&EFFECTS));
-    }
+    required_enum(effect, &EFFECTS, errors);
 }
 
 /// An empty key matches all taints.

@@ -2,9 +2,9 @@
 
 use crate::feature_gates::Gate;
 use crate::validation::declarative::{
-    optional_name, required_name, unique, validate_immutable, validate_max_items, validate_maximum,
-    validate_union,
+    optional_name, unique, validate_immutable, validate_max_items, validate_maximum, validate_union,
 };
+use crate::validation::field_rules::{optional_enum, required_name};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
@@ -177,10 +177,7 @@ fn validate_pod_group_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
         claims.items().for_each(|claim| validate_resource_claim(&claim, errors));
     }
 
-    let mode = spec.get("disruptionMode");
-    if mode.is_set() && !DISRUPTION_MODES.contains(&mode.text()) {
-        errors.push(mode.not_supported(&DISRUPTION_MODES));
-    }
+    optional_enum(&spec.get("disruptionMode"), &DISRUPTION_MODES, errors);
     optional_name(&spec.get("priorityClassName"), names::dns1123_subdomain, errors);
     validate_maximum(&spec.get("priority"), PRIORITY_MAX, errors);
 }

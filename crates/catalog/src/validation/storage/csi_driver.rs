@@ -1,6 +1,7 @@
 //! CSIDriver.
 
 use crate::feature_gates::{FeatureGates, Gate};
+use crate::validation::field_rules::optional_enum;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
@@ -87,10 +88,7 @@ fn validate_csi_driver_spec(spec: &FieldValue<'_>, gates: FeatureGates, errors: 
         }
     }
 
-    let policy = spec.get("fsGroupPolicy");
-    if policy.is_set() && !matches!(policy.text(), "ReadWriteOnceWithFSType" | "File" | "None") {
-        errors.push(policy.not_supported(&["File", "None", "ReadWriteOnceWithFSType"]));
-    }
+    optional_enum(&spec.get("fsGroupPolicy"), &["File", "None", "ReadWriteOnceWithFSType"], errors);
 
     let requests = spec.get("tokenRequests");
     validate_token_requests(&requests, errors);

@@ -1,6 +1,7 @@
 //! CSINode. Of an existing driver only `allocatable` can change.
 
 use crate::feature_gates::Gate;
+use crate::validation::field_rules::{required, validate_enum};
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
@@ -94,9 +95,7 @@ fn validate_csi_node_driver(driver: &FieldValue<'_>, is_duplicate: bool, errors:
     let keys = driver.get("topologyKeys");
 
     validate_csi_driver_name(&name, errors);
-    if node_id.text().is_empty() {
-        errors.push(node_id.required(""));
-    }
+    required(&node_id, errors);
     if node_id.byte_len() > NODE_ID_MAX {
         errors.push(node_id.invalid(format!("must be {NODE_ID_MAX} characters or less")));
     }
@@ -147,10 +146,7 @@ fn validate_storage_health(drivers: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: storage.validateStorageHealthCondition
 fn validate_storage_health_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
-    let status = condition.get("status");
-    if !HEALTH_STATUSES.contains(&status.text()) {
-        errors.push(status.not_supported(&HEALTH_STATUSES));
-    }
+    validate_enum(&condition.get("status"), &HEALTH_STATUSES, errors);
 
     validate_condition_reason(&condition.get("reason"), REASON_MAX, errors);
     let message = condition.get("message");

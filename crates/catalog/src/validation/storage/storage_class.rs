@@ -1,6 +1,7 @@
 //! StorageClass. Its provisioner, parameters, reclaim policy and binding mode are immutable.
 
 use super::{validate_parameters, validate_provisioner};
+use crate::validation::field_rules::required;
 use crate::validation::node_labels::deprecation;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
@@ -95,9 +96,7 @@ fn validate_label_requirements(expressions: &FieldValue<'_>, errors: &mut ErrorL
     for (expression, value) in expressions.items().zip(expressions.list()) {
         let key = expression.get("key");
         let values = expression.get("values");
-        if values.is_empty() {
-            errors.push(values.required(""));
-        }
+        required(&values, errors);
 
         let mut seen = Lookup::new();
         for value in values.items() {

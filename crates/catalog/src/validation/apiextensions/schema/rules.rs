@@ -2,6 +2,7 @@
 //! of evaluation are checked.
 
 use super::{has, text};
+use crate::validation::field_rules::optional_enum;
 use pintle_cel::{Compatibility, DeclaredType};
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, Value};
@@ -120,10 +121,7 @@ pub(super) fn validate_rules(node: &SchemaNode<'_>, rules_above: usize, errors: 
             errors.push(message_expression.required("messageExpression must be non-empty if specified"));
         }
 
-        let reason = rule.get("reason");
-        if reason.is_set() && !REASONS.contains(&reason.text()) {
-            errors.push(reason.not_supported(&REASONS));
-        }
+        optional_enum(&rule.get("reason"), &REASONS, errors);
 
         validate_field_path(&rule.get("fieldPath"), || node.compiled.or_else(|| compiled.as_deref()), errors);
     }

@@ -4,6 +4,7 @@ mod schedule;
 
 use super::job::{job_warnings, validate_job_spec, validate_scheduling_update};
 use crate::validation::apps::name_warning;
+use crate::validation::field_rules::required_enum;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Object;
 use pintle_schema::validation::{
@@ -97,12 +98,7 @@ fn validate_cron_job_spec(
         schedule::validate_time_zone(&time_zone, errors);
     }
 
-    let policy = spec.get("concurrencyPolicy");
-    match policy.text() {
-        "Allow" | "Forbid" | "Replace" => {}
-        "" => errors.push(policy.required("")),
-        _ => errors.push(policy.not_supported(&["Allow", "Forbid", "Replace"])),
-    }
+    required_enum(&spec.get("concurrencyPolicy"), &["Allow", "Forbid", "Replace"], errors);
 
     validate_job_template_spec(&spec.get("jobTemplate.spec"), options, errors);
     validate_nonnegative_field(&spec.get("successfulJobsHistoryLimit"), errors);

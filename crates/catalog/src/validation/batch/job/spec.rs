@@ -3,6 +3,7 @@
 use super::indexes;
 use crate::validation::apps::non_negative_each;
 use crate::validation::declarative::forbid_change;
+use crate::validation::field_rules::optional_enum;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
@@ -153,9 +154,7 @@ fn validate_pod_replacement_policy(spec: &FieldValue<'_>, errors: &mut ErrorList
     let policy = spec.get("podReplacementPolicy");
     let allowed: &[&str] =
         if spec.get("podFailurePolicy").is_set() { &["Failed"] } else { &["Failed", "TerminatingOrFailed"] };
-    if policy.is_set() && !allowed.contains(&policy.text()) {
-        errors.push(policy.not_supported(allowed));
-    }
+    optional_enum(&policy, allowed, errors);
 }
 
 fn validate_restart_policy(policy: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {

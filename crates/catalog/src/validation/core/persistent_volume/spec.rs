@@ -1,9 +1,10 @@
 //! Spec of a PersistentVolume or of a VolumeAttachment's inline volume.
 
 use crate::validation::core::claim_spec::validate_access_modes;
+use crate::validation::field_rules::{optional_enum, optional_name, required, required_name};
 use crate::validation::pod::{
-    is_iscsi_name, required, required_name, validate_csi_driver_name, validate_node_selector,
-    validate_path_no_backsteps, validate_shared_source,
+    is_iscsi_name, validate_csi_driver_name, validate_node_selector, validate_path_no_backsteps,
+    validate_shared_source,
 };
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue, positive_quantity, quantity};
@@ -30,15 +31,9 @@ pub(super) fn validate_persistent_volume_spec(
     validate_volume_node_affinity(&spec.get("nodeAffinity"), old, errors);
     validate_volume_source(spec, errors);
 
-    let class = spec.get("storageClassName");
-    if !class.text().is_empty() {
-        errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
-    }
+    optional_name(&spec.get("storageClassName"), names::dns1123_subdomain, errors);
 
-    let volume_mode = spec.get("volumeMode");
-    if volume_mode.is_set() && !matches!(volume_mode.text(), "Block" | "Filesystem") {
-        errors.push(volume_mode.not_supported(&["Block", "Filesystem"]));
-    }
+    optional_enum(&spec.get("volumeMode"), &["Block", "Filesystem"], errors);
 
     validate_attributes_class(spec, errors);
 }

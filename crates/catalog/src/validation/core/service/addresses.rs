@@ -4,6 +4,7 @@
 use super::{is_headless, service_type};
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::validate_legacy_ip;
+use crate::validation::field_rules::{optional_enum, validate_enum};
 use pintle_meta::Value;
 use pintle_meta::net::is_ipv6;
 use pintle_schema::Lookup;
@@ -27,9 +28,7 @@ pub(crate) fn validate_service_cluster_ips_related_fields(
     validate_ip_families(&service.get("spec.ipFamilies"), errors);
 
     let policy = service.get("spec.ipFamilyPolicy");
-    if policy.is_set() && !matches!(policy.text(), "SingleStack" | "PreferDualStack" | "RequireDualStack") {
-        errors.push(policy.not_supported(&["PreferDualStack", "RequireDualStack", "SingleStack"]));
-    }
+    optional_enum(&policy, &["PreferDualStack", "RequireDualStack", "SingleStack"], errors);
 
     let are_valid = validate_addresses(&addresses, old, gates, errors);
     if addresses.len() > 2 {
@@ -62,9 +61,7 @@ fn validate_primary_cluster_ip(
 fn validate_ip_families(families: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for family in families.items() {
-        if !matches!(family.text(), "IPv4" | "IPv6") {
-            errors.push(family.not_supported(&["IPv4", "IPv6"]));
-        }
+        validate_enum(&family, &["IPv4", "IPv6"], errors);
         if !seen.add(family.text()) {
             errors.push(family.duplicate());
         }

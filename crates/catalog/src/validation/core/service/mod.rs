@@ -15,6 +15,7 @@ use crate::validation::addresses::{
     cidr_warnings, ip_warning, load_balancer_warnings, validate_endpoint_ip, validate_legacy_ip,
 };
 use crate::validation::core::endpoints::validate_protocol;
+use crate::validation::field_rules::optional_enum;
 use pintle_meta::{Map, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
@@ -310,9 +311,7 @@ fn validate_traffic_policies(service: &FieldValue<'_>, gates: FeatureGates, erro
     } else {
         &["PreferClose"]
     };
-    if distribution.is_set() && !supported.contains(&distribution.text()) {
-        errors.push(distribution.not_supported(supported));
-    }
+    optional_enum(&distribution, supported, errors);
 }
 
 /// Upstream: core.validateServiceExternalTrafficPolicy

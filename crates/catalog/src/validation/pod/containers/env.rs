@@ -1,9 +1,10 @@
 //! Environment variables of a container and their sources.
 
 use crate::feature_gates::Gate;
+use crate::validation::field_rules::{matches_rule, optional_name, required, required_name};
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::references;
-use crate::validation::pod::steps::{matches_rule, optional_name, required_name, visit_containers};
+use crate::validation::pod::steps::visit_containers;
 use crate::validation::pod::volumes::validate_path_no_backsteps;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
@@ -89,9 +90,7 @@ fn validate_file_key_selector(file: &FieldValue<'_>, errors: &mut ErrorList) {
     required_name(&file.get("volumeName"), names::dns1123_label, errors);
 
     let path = file.get("path");
-    if path.text().is_empty() {
-        errors.push(path.required(""));
-    }
+    required(&path, errors);
     validate_path_no_backsteps(&path, errors);
 }
 

@@ -2,7 +2,7 @@
 
 use super::validate_port_number;
 use crate::fields::definition;
-use crate::validation::pod::steps::{optional_enum, required};
+use crate::validation::field_rules::{optional_enum, required, validate_enum};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 
@@ -136,9 +136,7 @@ fn validate_http_get_action(action: &FieldValue<'_>, errors: &mut ErrorList) {
     validate_port_num_or_name(&action.get("port"), errors);
 
     let scheme = action.get("scheme");
-    if !matches!(scheme.text(), "HTTP" | "HTTPS") {
-        errors.push(scheme.not_supported(&["HTTP", "HTTPS"]));
-    }
+    validate_enum(&scheme, &["HTTP", "HTTPS"], errors);
 
     // kube-apiserver reports the list, not the header.
     let headers = action.get("httpHeaders");

@@ -1,6 +1,6 @@
 //! Volume mounts and block devices of a container.
 
-use crate::validation::pod::steps::{optional_enum, required};
+use crate::validation::field_rules::{optional_enum, required};
 use crate::validation::pod::volumes::{Volumes, has_backsteps, validate_local_descending_path};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};

@@ -1,8 +1,8 @@
 //! Restart and resize policies of containers.
 
 use crate::feature_gates::Gate;
+use crate::validation::field_rules::{optional_enum, required_enum, validate_enum};
 use crate::validation::pod::PodOptions;
-use crate::validation::pod::steps::{optional_enum, required_enum};
 use pintle_meta::{UngatedChange, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -102,9 +102,7 @@ fn validate_policy_and_rules(
         let exit_codes = rule.get("exitCodes");
         let actions: &[&str] =
             if may_restart_all(options) { &["Restart", "RestartAllContainers"] } else { &["Restart"] };
-        if !actions.contains(&action.text()) {
-            errors.push(action.not_supported(actions));
-        }
+        validate_enum(&action, actions, errors);
 
         if !exit_codes.is_set() {
             errors.push(exit_codes.required("must be specified"));
@@ -113,9 +111,7 @@ fn validate_policy_and_rules(
 
         let operator = exit_codes.get("operator");
         let values = exit_codes.get("values");
-        if !matches!(operator.text(), "In" | "NotIn") {
-            errors.push(operator.not_supported(&["In", "NotIn"]));
-        }
+        validate_enum(&operator, &["In", "NotIn"], errors);
         if values.len() > EXIT_CODES_MAX {
             errors.push(values.too_many(EXIT_CODES_MAX));
         }

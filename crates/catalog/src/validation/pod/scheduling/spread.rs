@@ -3,6 +3,7 @@
 use super::super::PodOptions;
 use super::{ratcheted, validate_merged_label_keys, validate_unmerged_label_keys};
 use crate::feature_gates::Gate;
+use crate::validation::field_rules::validate_enum;
 use pintle_meta::Value;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector, validate_positive_field};
@@ -98,9 +99,7 @@ fn validate_topology_and_action(constraint: &FieldValue<'_>, errors: &mut ErrorL
     if topology_key.text().is_empty() {
         errors.push(topology_key.required("can not be empty"));
     }
-    if !matches!(action.text(), "DoNotSchedule" | "ScheduleAnyway") {
-        errors.push(action.not_supported(&["DoNotSchedule", "ScheduleAnyway"]));
-    }
+    validate_enum(&action, &["DoNotSchedule", "ScheduleAnyway"], errors);
 }
 
 /// Fields that identify a constraint.

@@ -1,6 +1,7 @@
 //! Tolerations of node taints.
 
 use crate::feature_gates::Gate;
+use crate::validation::field_rules::validate_enum;
 use crate::validation::pod::PodOptions;
 use pintle_meta::field::go_quote;
 use pintle_meta::names;
@@ -93,7 +94,5 @@ fn validate_decimal_integer(value: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: core.validateTaintEffect
 pub(in crate::validation) fn validate_taint_effect(effect: &FieldValue<'_>, errors: &mut ErrorList) {
-    if !matches!(effect.text(), "NoSchedule" | "PreferNoSchedule" | "NoExecute") {
-        errors.push(effect.not_supported(&["NoSchedule", "PreferNoSchedule", "NoExecute"]));
-    }
+    validate_enum(effect, &["NoSchedule", "PreferNoSchedule", "NoExecute"], errors);
 }

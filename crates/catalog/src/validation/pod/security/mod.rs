@@ -9,8 +9,9 @@ pub(super) use profiles::{validate_app_armor_pod_annotations, validate_seccomp_p
 pub(super) use windows::validate_windows_host_process_pod;
 
 use super::PodOptions;
-use super::steps::{optional_enum, validate_id};
+use super::steps::validate_id;
 use crate::feature_gates::{FeatureGates, Gate};
+use crate::validation::field_rules::optional_enum;
 use crate::validation::pod::steps::{CONTAINERS, REPEATED_MAX, visit_containers};
 use pintle_meta::{UngatedChange, Value};
 use pintle_schema::Lookup;

@@ -1,7 +1,8 @@
 //! `windowsOptions`: group managed service accounts, user names and HostProcess containers.
 
+use crate::validation::field_rules::matches_rule;
 use crate::validation::pod::PodOptions;
-use crate::validation::pod::steps::{matches_rule, visit_containers};
+use crate::validation::pod::steps::visit_containers;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 

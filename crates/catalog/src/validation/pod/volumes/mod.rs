@@ -12,9 +12,9 @@ pub(in crate::validation) use network::is_iscsi_name;
 pub(in crate::validation) use shared::validate_shared_source;
 
 use super::PodOptions;
-use super::steps::{required, required_name, validate_pull_policy};
+use super::steps::validate_pull_policy;
 use crate::validation::core::validate_persistent_volume_claim_spec;
-use crate::validation::pod::steps::matches_rule;
+use crate::validation::field_rules::{matches_rule, required, required_name};
 use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity, validate_annotations, validate_labels};

@@ -1,6 +1,7 @@
 //! Network volumes, and the names of iSCSI (RFC 3720).
 
-use crate::validation::pod::steps::{REPEATED_MAX, required};
+use crate::validation::field_rules::required;
+use crate::validation::pod::steps::REPEATED_MAX;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 

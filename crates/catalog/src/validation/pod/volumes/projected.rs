@@ -5,7 +5,8 @@ use super::{is_invalid_file_path, validate_local_non_reserved_path};
 use crate::validation::certificates::{
     lifetime_range, trust_bundle_name, validate_signer_name, validate_user_annotations,
 };
-use crate::validation::pod::steps::{REPEATED_MAX, required, validate_id};
+use crate::validation::field_rules::{required, validate_enum};
+use crate::validation::pod::steps::{REPEATED_MAX, validate_id};
 use crate::validation::pod::{PodOptions, references};
 use pintle_meta::Value;
 use pintle_schema::Lookup;
@@ -214,10 +215,7 @@ fn validate_pod_certificate(source: &FieldValue<'_>, errors: &mut ErrorList) {
     validate_user_annotations(&source.get("userAnnotations"), errors);
     validate_id(&source.get("user"), errors);
 
-    let key_type = source.get("keyType");
-    if !KEY_TYPES.contains(&key_type.text()) {
-        errors.push(key_type.not_supported(&KEY_TYPES));
-    }
+    validate_enum(&source.get("keyType"), &KEY_TYPES, errors);
 
     let lifetime = source.get("maxExpirationSeconds");
     if !lifetime.is_set() {

@@ -1,7 +1,7 @@
 //! Volume types that pods and persistent volumes have in common.
 
 use super::{network, validate_path_no_backsteps};
-use crate::validation::pod::steps::{optional_enum, optional_name, required, required_name};
+use crate::validation::field_rules::{optional_enum, optional_name, required, required_name};
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 

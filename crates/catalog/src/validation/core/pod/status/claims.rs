@@ -4,6 +4,7 @@
 use super::{STATUSES, containers_by_name};
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::unique;
+use crate::validation::field_rules::{required_name, validate_enum};
 use crate::validation::pod::{is_huge_page, is_native};
 use pintle_meta::{Quantity, UngatedChange, Value, names};
 use pintle_schema::Lookup;
@@ -79,12 +80,7 @@ pub(super) fn validate_pod_extended_resource_claim_status(
         }
     }
 
-    let claim = status.get("resourceClaimName");
-    if claim.text().is_empty() {
-        errors.push(claim.required(""));
-    } else {
-        errors.extend(claim.each_invalid(names::dns1123_subdomain(claim.text())));
-    }
+    required_name(&status.get("resourceClaimName"), names::dns1123_subdomain, errors);
 }
 
 /// `nodeAllocatableResourceClaimStatuses`: resources of the node that claims of the pod consume.
@@ -324,9 +320,7 @@ fn validate_resource_health(devices: &FieldValue<'_>, errors: &mut ErrorList) {
         let health = device.get("health");
         let message = device.get("message");
 
-        if !matches!(health.text(), "Healthy" | "Unhealthy" | "Unknown") {
-            errors.push(health.not_supported(&["Healthy", "Unhealthy", "Unknown"]));
-        }
+        validate_enum(&health, &["Healthy", "Unhealthy", "Unknown"], errors);
         if message.is_set() && message.text().is_empty() {
             errors.push(message.required("must be non-empty if specified"));
         } else if message.byte_len() > MESSAGE_MAX {
