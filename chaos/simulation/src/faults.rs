@@ -1,19 +1,18 @@
 //! Injected faults, which may overlap. A few last so long that progress can be checked; no other fault begins
-//! meanwhile.
+//! meanwhile. The partitions, between members and between a member and the clients, are in this file.
 //!
 //! ```text
-//! disks      errors, damage, and full, slow or hung disks      partitions   faults of the network
-//! data_loss  a member with an empty or an old disk             restore      all members from a backup
+//! disks      errors, damage, and full, slow or hung disks      restore  all members from a backup
+//! data_loss  a member with an empty or an old disk
 //! ```
 
 mod data_loss;
 mod disks;
-mod partitions;
 mod restore;
 
 use crate::damage::Target;
-use crate::network::{Address, NetworkQuality};
-use crate::simulation::{PROGRESS_WITHIN, SECOND, Simulation};
+use crate::network::{Address, CLIENTS, NetworkQuality};
+use crate::simulation::{HOSTS, PROGRESS_WITHIN, SECOND, Simulation};
 use data_loss::DataLoss;
 use pintle_raftstore::crash_point::CrashPoint;
 use pintle_raftstore::executor::DiskSpeeds;
@@ -303,5 +302,50 @@ impl Simulation {
                 *restart_at = 0;
             }
         }
+    }
+
+    /// Cuts a member off from the others, in one or both directions. Another member may be on its side.
+    fn cut(&mut self, victim: Address) {
+        self.schedule_end(3 * SECOND, LONG_RARITY, Undo::Cut);
+
+        let mut others: Vec<Address> = (0..HOSTS).filter(|address| *address != victim).collect();
+        let mut side = vec![victim];
+        if self.random.one_in(3) {
+            side.extend(self.random.pick(&others));
+            others.retain(|other| !side.contains(other));
+        }
+
+        let direction = self.random.below(4);
+        let cuts_outgoing = direction != 0;
+        let cuts_incoming = direction != 1;
+        self.net
+            .note(format_args!("{side:?} is cut off, outgoing: {cuts_outgoing}, incoming: {cuts_incoming}"));
+
+        for inside in &side {
+            for outside in &others {
+                if cuts_outgoing {
+                    self.net.cut(*inside, *outside);
+                }
+                if cuts_incoming {
+                    self.net.cut(*outside, *inside);
+                }
+            }
+        }
+        self.active.isolated.push(side);
+    }
+
+    /// Drops the responses of a member to clients, so that they are lost after the commit.
+    fn mute(&mut self, victim: Address) {
+        self.net.cut(victim, CLIENTS);
+        self.active.muted.push(victim);
+        self.undo_within(SECOND, Undo::Cut);
+    }
+
+    /// Ends all partitions.
+    fn heal_network(&mut self) {
+        self.net.heal();
+        self.active.isolated.clear();
+        self.active.muted.clear();
+        self.active.network_healed_at = Some(self.net.now());
     }
 }

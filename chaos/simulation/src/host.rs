@@ -1,6 +1,8 @@
 //! Simulated machine: starts, pauses and kills its member, loses power, and has its own clocks.
+//!
+//! Kills a simulated member at a crash point. A member can't be stopped in the middle of a function, so its disk is
+//! copied there, and every later write fails. It acknowledges nothing more until it is killed after the step.
 
-mod crash_points;
 mod options;
 
 pub(crate) use options::{BATCH_BYTES, Flags, SCRUB_REST};
@@ -8,14 +10,13 @@ pub(crate) use options::{BATCH_BYTES, Flags, SCRUB_REST};
 use crate::disk_contents::after_power_loss;
 use crate::network::{Address, Network, NodeTransport, ReachableNode};
 use crate::random::Random;
-use crash_points::Crash;
 use parking_lot::Mutex;
 use pintle_fakedisk::Disk;
-use pintle_raftstore::crash_point::CrashPoint;
+use pintle_raftstore::crash_point::{self, CrashPoint};
 use pintle_raftstore::executor::{DiskSpeeds, set_disk_speeds};
 use pintle_raftstore::node::{FatalError, Node, StartError};
 use pintle_raftstore::raft::RaftTimeouts;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -227,7 +228,7 @@ impl Host {
 
         WALL_OFFSET.set(self.wall_offset);
         set_disk_speeds(self.speeds);
-        running.crash = crash_points::run(crash_points, &self.disk, || {
+        running.crash = kill_at_crash_points(crash_points, &self.disk, || {
             running.runtime.block_on(async {
                 // More than a millisecond is a jump: no task runs in between.
                 if millis > 1 {
@@ -303,4 +304,51 @@ async fn announce(node: &Node, name: &str) {
     while node.announce(name, urls.clone()).await.is_err() {
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
+}
+
+thread_local! {
+    /// Set while a member runs and crash points are armed.
+    static TRAP: RefCell<Option<Trap>> = const { RefCell::new(None) };
+}
+
+struct Trap {
+    armed: BTreeSet<CrashPoint>,
+    disk: Disk,
+    crash: Option<Crash>,
+}
+
+/// A crash point that a member has reached.
+#[derive(Debug)]
+struct Crash {
+    point: CrashPoint,
+    /// Contents of the disk at that moment.
+    disk: Disk,
+}
+
+/// Runs a member. The first armed point that it reaches is returned, and is no longer armed.
+fn kill_at_crash_points(armed: &mut BTreeSet<CrashPoint>, disk: &Disk, work: impl FnOnce()) -> Option<Crash> {
+    if armed.is_empty() {
+        work();
+        return None;
+    }
+
+    crash_point::set_handler(reach);
+    TRAP.set(Some(Trap { armed: std::mem::take(armed), disk: disk.clone(), crash: None }));
+    work();
+    let trap = TRAP.take()?;
+    *armed = trap.armed;
+    trap.crash
+}
+
+fn reach(point: CrashPoint) {
+    TRAP.with_borrow_mut(|trap| {
+        if let Some(trap) = trap
+            && trap.crash.is_none()
+            && trap.armed.remove(&point)
+        {
+            trap.crash = Some(Crash { point, disk: trap.disk.after_exit() });
+            trap.disk.log.fail_after(0);
+            trap.disk.snapshots.fail_after(0);
+        }
+    });
 }

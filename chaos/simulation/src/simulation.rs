@@ -17,7 +17,6 @@ mod run;
 mod sweep;
 #[cfg(test)]
 mod tests;
-mod workload;
 
 pub(crate) use health::PROGRESS_WITHIN;
 pub use run::{Outcome, simulate, simulate_with_users};

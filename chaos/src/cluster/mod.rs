@@ -1,7 +1,6 @@
 //! Cluster of processes, each with its own data directory, disk and network namespace.
 
 mod admin;
-mod backup;
 mod member;
 mod process;
 mod start;

@@ -1,8 +1,22 @@
-//! Faults of API servers, and of their connections to storage.
+//! Faults of API servers, and of their connections to storage. If the server that runs the controllers dies, another
+//! one must take over.
+//!
+//! One API server gets more than its share of the connections, and hands some over. It begins with the oldest, which
+//! carry the requests and watches of the workload.
 
+use super::api::{Api, CONFIG_MAPS, Response, config_map};
 use super::plane::ControlPlane;
 use crate::failure::Failure;
+use crate::https;
+use pintle_chaos::bounds::Bound;
 use rand::Rng;
+use serde_json::json;
+use tokio::time::Instant;
+
+const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-controllers";
+
+/// Further connections. With so many, the server hands over several in one round.
+const CROWD: usize = 30;
 
 /// Kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -188,4 +202,85 @@ impl ControlPlane {
     pub(super) fn any_server(&mut self) -> usize {
         self.nemesis.random.random_range(0..self.servers.len())
     }
+
+    /// Kills or pauses the holder of the Lease until the garbage collector of another server works. A paused
+    /// server then continues as if it still held the Lease.
+    async fn stop_controllers(&mut self) -> Result<(), Failure> {
+        self.heal().await?;
+        let leader = self.controllers_leader().await?;
+        let other = (leader + 1) % self.servers.len();
+
+        let stopped = Instant::now();
+        if self.nemesis.random.random_bool(0.5) {
+            self.nemesis.kill_process(&mut self.processes[leader]).await?;
+            self.nemesis.note("killed");
+        } else {
+            self.processes[leader].set_paused(true)?;
+            self.nemesis.note("paused");
+        }
+
+        let mut garbage = config_map("garbage", "");
+        garbage["metadata"]["ownerReferences"] = json!([
+            {"apiVersion": "v1", "kind": "ConfigMap", "name": "absent", "uid": "00000000-0000-4000-8000-000000000000"}
+        ]);
+        self.until_success(other, "accept a write", async |api| api.apply(CONFIG_MAPS, &garbage).await)
+            .await?;
+
+        let target = format!("{CONFIG_MAPS}/garbage");
+        let what = "see the garbage collector of a new leader work";
+        self.poll(other, what, async |api| api.get(&target).await, Response::is_not_found).await?;
+        self.nemesis.recovered(Bound::TAKEOVER, stopped);
+
+        self.processes[leader].set_paused(false)?;
+        self.processes[leader].start()
+    }
+
+    /// Index of the server that holds the Lease. Its identity ends with its address.
+    async fn controllers_leader(&mut self) -> Result<usize, Failure> {
+        let suffixes: Vec<String> =
+            self.servers.iter().map(|server| format!("_{}", server.address)).collect();
+        let holder = |lease: &Response| {
+            let identity = lease.body["spec"]["holderIdentity"].as_str()?;
+            suffixes.iter().position(|suffix| identity.ends_with(suffix))
+        };
+
+        let what = "see a leader of the controllers";
+        let lease =
+            self.poll(0, what, async |api| api.get(LEASE).await, |lease| holder(lease).is_some()).await?;
+        Ok(holder(&lease).unwrap_or_default())
+    }
+
+    /// Keeps further connections to a server open until it has handed over one more.
+    async fn crowd(&mut self) -> Result<(), Failure> {
+        // A server hands over nothing while a peer is unready.
+        self.heal().await?;
+
+        let index = self.any_server();
+        let metrics = async |api: &Api| api.get("/metrics").await;
+        let before = handovers(&self.until_success(index, "report its metrics", metrics).await?);
+
+        let mut crowd = Vec::new();
+        for _ in 0..CROWD {
+            let connection = https::connection(&self.servers[index].kubeconfig, None).await;
+            let client = Api(connection.map_err(Failure::Connection)?);
+
+            // A connection counts from its first authenticated request.
+            self.until_success(index, "accept a connection", async |_| client.get("/api").await).await?;
+            crowd.push(client);
+        }
+
+        self.poll(index, "hand over a connection", metrics, |response| handovers(response) > before).await?;
+
+        // The watches of that connection end within five seconds.
+        self.nemesis.sleep(5000..6000).await;
+        self.nemesis.expect_progress().await;
+        Ok(())
+    }
+}
+
+/// Number of connections that a server has handed over, from its metrics.
+fn handovers(metrics: &Response) -> u64 {
+    let mut lines = metrics.body.as_str().unwrap_or_default().lines();
+    let count = lines.find_map(|line| line.strip_prefix("pintle_connection_handovers_total "));
+    count.and_then(|count| count.parse().ok()).unwrap_or_default()
 }

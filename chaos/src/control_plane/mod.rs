@@ -12,15 +12,12 @@
 
 mod api;
 mod args;
-mod controllers;
 mod encryption;
 mod faults;
 mod full_disks;
-mod handover;
 mod heartbeats;
 mod markers;
 mod plane;
-mod probes;
 mod relay;
 mod report;
 mod restore;

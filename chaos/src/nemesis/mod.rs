@@ -1,12 +1,10 @@
-//! Fault injection (Jepsen's "nemesis"), reproducible by its seed.
+//! Fault injection (Jepsen's "nemesis"), reproducible by its seed. Partitions and bad links are in this file.
 //!
 //! ```text
-//! fault      all kinds of faults
-//! processes  kills, pauses, clock jumps    crash_points  crashes at named points
-//! network    partitions, bad links         membership    replaced and moved members
-//! disks      full, failing, off            syscalls      slow and hanging syncs, read errors
-//! damage     bit flips                     data_loss     lost and outdated data directories
-//! snapshots  followers that need one
+//! fault      all kinds of faults           crash_points  crashes at named points; followers that need a snapshot
+//! processes  kills, pauses, clock jumps    membership    replaced and moved members
+//! disks      full, failing, slow, off      data_loss     lost and outdated data directories
+//! damage     bit flips
 //! ```
 //!
 //! Faults with a specific expected outcome wait for a healthy cluster before and after. The others are injected in
@@ -18,11 +16,8 @@ mod data_loss;
 mod disks;
 mod fault;
 mod membership;
-mod network;
 mod processes;
-mod snapshots;
 mod statistics;
-mod syscalls;
 
 pub(crate) use disks::within;
 pub(crate) use fault::{FAULTS, Fault, NO_FAULT, should_grow};
@@ -30,6 +25,7 @@ pub(crate) use statistics::Statistics;
 
 use crate::clients::Outages;
 use crate::cluster::{Cluster, Process};
+use crate::environment::LinkFault;
 use crate::failure::Failure;
 use pintle_chaos::bounds::Bound;
 use pintle_storage::Revision;
@@ -249,5 +245,72 @@ impl Nemesis {
     pub(crate) async fn sleep(&mut self, millis: Range<u64>) {
         let millis = self.random.random_range(millis);
         tokio::time::sleep(Duration::from_millis(millis)).await;
+    }
+
+    /// Partitions a member from all others. Clients can still connect to it, and must not get new data.
+    async fn cut_off(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), Failure> {
+        let index = match fault {
+            Fault::CutLeader => self.leader(cluster).await,
+            _ => self.any_member(cluster),
+        };
+
+        cluster.environment.network.isolate(index, 0..cluster.members.len())?;
+        self.heal_network_after(cluster, 1000..7000).await
+    }
+
+    async fn cut_one_way(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let leader = self.leader(cluster).await;
+        let outwards = self.random.random_bool(0.5);
+        for other in (0..cluster.len()).filter(|other| *other != leader) {
+            let (from, to) = if outwards { (leader, other) } else { (other, leader) };
+            cluster.environment.network.cut(from, to)?;
+        }
+
+        self.note(if outwards { "from the leader" } else { "to the leader" });
+        self.heal_network_after(cluster, 1000..7000).await
+    }
+
+    async fn cut_pair(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let index = self.any_member(cluster);
+        let other = (index + 1) % cluster.len();
+
+        cluster.environment.network.cut(index, other)?;
+        cluster.environment.network.cut(other, index)?;
+        self.heal_network_after(cluster, 1000..7000).await
+    }
+
+    async fn mute(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let index = self.any_member(cluster);
+        cluster.environment.network.mute(index)?;
+        self.heal_network_after(cluster, 500..6000).await
+    }
+
+    async fn degrade(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), Failure> {
+        let index = self.any_member(cluster);
+        let link_fault = match fault {
+            Fault::Lossy => LinkFault::Lossy(self.random.random_range(2..30)),
+            _ => LinkFault::Slow(self.random.random_range(200..2000)),
+        };
+
+        cluster.environment.network.degrade(index, link_fault)?;
+        self.heal_network_after(cluster, 2000..6000).await
+    }
+
+    async fn flap(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let index = self.leader(cluster).await;
+        for _ in 0..self.random.random_range(3..12) {
+            cluster.environment.network.isolate(index, 0..cluster.members.len())?;
+            self.sleep(50..800).await;
+            cluster.environment.network.heal()?;
+            self.sleep(20..600).await;
+        }
+        Ok(())
+    }
+
+    /// Ends the fault of one member after a random time, but not before the others have acknowledged a write.
+    async fn heal_network_after(&mut self, cluster: &mut Cluster, millis: Range<u64>) -> Result<(), Failure> {
+        self.sleep(millis).await;
+        self.expect_progress_without_one(cluster).await;
+        cluster.environment.network.heal()
     }
 }

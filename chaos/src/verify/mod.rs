@@ -6,27 +6,25 @@
 //! ```
 
 mod args;
-mod error;
 mod log;
 mod page;
 mod progress;
 mod report;
-mod signals;
 mod target;
 mod terminal;
 
 pub(crate) use args::Args;
 
-use error::Error;
 use pintle_guarantees::{Options, Scenario, Workload};
+use pintle_transport::EndpointError;
 use progress::Progress;
 use report::{Conclusion, Report};
-use signals::Signals;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use target::Target;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Runs the test, and prints its report.
 pub(crate) fn main(args: &Args) -> ExitCode {
@@ -173,4 +171,62 @@ async fn clean_up(workload: Workload, options: &Options, signals: &mut Signals) 
 fn fail(error: Error) -> Conclusion {
     terminal::note(&format!("error: {error}"));
     Conclusion::Incomplete
+}
+
+/// Error of `verify`. Violated guarantees are not errors; they are part of the report.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    System(#[from] io::Error),
+    #[error(transparent)]
+    Endpoint(#[from] EndpointError),
+    #[error(
+        "{url}: {reason}\nhelp: check the server and the credentials with kubectl, and start faults after the load"
+    )]
+    Unusable { url: String, reason: String },
+    #[error("{first} and {other} belong to different clusters\nhelp: check --server")]
+    DifferentClusters { first: String, other: String },
+    #[error("cannot write {}: {source}", path.display())]
+    Output { path: PathBuf, source: io::Error },
+    #[error("the checks failed: {0}")]
+    Check(#[from] tokio::task::JoinError),
+    #[error("interrupted; nothing was checked")]
+    Interrupted,
+}
+
+/// Ctrl-C and SIGTERM. The first ends the load, the second skips the checks, and the third the cleanup.
+///
+/// Counter of signals. While it exists, they don't end the process.
+#[derive(Debug)]
+struct Signals {
+    interrupt: Signal,
+    terminate: Signal,
+    count: usize,
+}
+
+impl Signals {
+    fn new() -> io::Result<Signals> {
+        let interrupt = signal(SignalKind::interrupt())?;
+        let terminate = signal(SignalKind::terminate())?;
+
+        Ok(Signals { interrupt, terminate, count: 0 })
+    }
+
+    /// Waits for another signal.
+    async fn next(&mut self) {
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+        }
+        self.count += 1;
+    }
+
+    /// Waits for another signal that is not the first one.
+    async fn repeated(&mut self) {
+        if self.count == 0 {
+            self.next().await;
+            terminal::note("the load has ended; press Ctrl-C again to skip this step");
+        }
+        self.next().await;
+    }
 }

@@ -1,8 +1,8 @@
 //! The cluster under test. It is identified before the first write, so that a wrong address or credential ends
 //! the run at once.
 
+use super::Error;
 use super::args::Args;
-use super::error::Error;
 use crate::https::{self, Https};
 use bytes::Bytes;
 use futures_util::TryStreamExt;

@@ -1,11 +1,20 @@
 //! Applies the faults of a disk to its directories, files and databases.
 
-use crate::{LogWrites, ReadErrors};
+use parking_lot::Mutex;
 use pintle_raftstore::disk::{Batch, Disk, DiskError, Visit, Volume};
 use pintle_raftstore::executor::Device;
 use pintle_raftstore::files::{File, Files};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::thread::sleep;
+use std::time::Duration;
+
+/// The error of a disk that can't read a sector.
+const EIO: i32 = 5;
+
+/// Free bytes of a disk that is not full.
+pub const PLENTY: u64 = 1 << 40;
 
 /// A directory, file, volume or database whose reads may fail, and whose writes may be slow.
 #[derive(Debug)]
@@ -149,5 +158,116 @@ impl Disk for Faulty<dyn Disk> {
 
     fn size(&self) -> Result<u64, DiskError> {
         self.inner.size()
+    }
+}
+
+/// Reads that fail with an I/O error, although the data is intact.
+///
+/// Decides which reads of a machine fail.
+#[derive(Clone, Debug, Default)]
+pub struct ReadErrors(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    device: Option<Device>,
+    /// Reads that succeed first.
+    after: u64,
+    /// Reads that fail then.
+    left: u64,
+    failures: u64,
+}
+
+impl ReadErrors {
+    /// Makes `count` reads of a device fail, after `after` more have succeeded.
+    pub fn begin(&self, device: Device, after: u64, count: u64) {
+        let mut state = self.0.lock();
+        *state = State { device: Some(device), after, left: count, failures: state.failures };
+    }
+
+    /// Lets all further reads succeed.
+    pub fn cancel(&self) {
+        self.0.lock().left = 0;
+    }
+
+    /// Whether further reads will fail.
+    pub(crate) fn are_pending(&self) -> bool {
+        self.0.lock().left > 0
+    }
+
+    /// Number of failed reads.
+    pub fn failures(&self) -> u64 {
+        self.0.lock().failures
+    }
+
+    /// Counts a read, and fails it if its turn has come.
+    pub(crate) fn before_read(&self, device: Device) -> io::Result<()> {
+        let mut state = self.0.lock();
+        if state.device != Some(device) || state.left == 0 {
+            return Ok(());
+        }
+        if state.after > 0 {
+            state.after -= 1;
+            return Ok(());
+        }
+
+        state.left -= 1;
+        state.failures += 1;
+        Err(io::Error::from_raw_os_error(EIO))
+    }
+}
+
+/// Space of a disk.
+#[derive(Debug)]
+pub struct Space {
+    /// Bytes that other programs leave free.
+    pub free: AtomicU64,
+    /// Whether the log and the snapshots take their bytes from `free`.
+    pub counts_files: AtomicBool,
+    /// Whether the member gets the reserve that it asks for.
+    pub can_reserve: bool,
+    /// Bytes of `free` that the member has reserved.
+    pub reserved: AtomicU64,
+    /// Number of times that the member has asked for the free space.
+    pub measurements: AtomicU64,
+}
+
+impl Default for Space {
+    fn default() -> Space {
+        Space {
+            free: AtomicU64::new(PLENTY),
+            counts_files: AtomicBool::new(false),
+            can_reserve: false,
+            reserved: AtomicU64::new(0),
+            measurements: AtomicU64::new(0),
+        }
+    }
+}
+
+/// A log that is slow, or hangs. It blocks the thread of the log in real time, like a real disk; the simulation
+/// uses the virtual delays of the executor instead.
+///
+/// Writes to the log of a disk.
+#[derive(Debug, Default)]
+pub struct LogWrites {
+    /// Bytes per second; `None` for no limit.
+    pub speed: Option<u64>,
+    /// Bytes written so far.
+    pub written: AtomicU64,
+    /// While this is set, syncs do not return.
+    pub hangs: AtomicBool,
+}
+
+impl LogWrites {
+    pub(crate) fn before_write(&self, bytes: u64) {
+        if let Some(speed) = self.speed {
+            sleep(Duration::from_micros(bytes * 1_000_000 / speed));
+        }
+        self.written.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn before_sync(&self) {
+        while self.hangs.load(Ordering::Relaxed) {
+            sleep(Duration::from_millis(10));
+        }
     }
 }

@@ -2,13 +2,8 @@
 //! synced, returns errors, and can be slow or full.
 
 mod faulty;
-mod log_writes;
-mod read_errors;
-mod space;
 
-pub use log_writes::LogWrites;
-pub use read_errors::ReadErrors;
-pub use space::{PLENTY, Space};
+pub use faulty::{LogWrites, PLENTY, ReadErrors, Space};
 
 use faulty::Faulty;
 use pintle_raftstore::disk::{MemoryVolume, Volume};

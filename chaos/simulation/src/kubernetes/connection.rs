@@ -1,8 +1,10 @@
-//! HTTP/2 client of an API server, on a simulated socket.
+//! The machine of all clients, and their HTTP/2 connections to API servers on simulated sockets.
 
-use super::api_server::Port;
+use super::api_server::{ApiServer, Port};
+use super::machine::Machine;
 use super::settings::TOKEN;
 use super::valve::Valve;
+use crate::network::{Address, CLIENTS};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
@@ -11,12 +13,15 @@ use http::{HeaderValue, Method, Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use pintle_guarantees::{Body, Connection, SendError};
+use pintle_guarantees::{Body, Connection, Options, SendError, Workload};
 use serde_json::Value;
+use std::future::pending;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 /// Flow control window of a stream: so small that a slow client soon blocks the server.
@@ -112,4 +117,46 @@ fn complete(mut request: Request<Bytes>) -> Result<Request<Full<Bytes>>, http::E
     *request.uri_mut() = format!("https://kubernetes{}", request.uri()).parse()?;
     request.headers_mut().insert(AUTHORIZATION, HeaderValue::try_from(format!("Bearer {TOKEN}"))?);
     Ok(request.map(Full::new))
+}
+
+/// The machine of all clients.
+pub(super) struct Clients {
+    /// One for each API server.
+    pub(super) connections: Vec<Arc<ServerConnection>>,
+    /// For each API server, the valve of the watches on it.
+    pub(super) watches: Vec<Valve>,
+    machine: Machine,
+}
+
+impl Clients {
+    pub(super) fn new(servers: &[ApiServer]) -> Clients {
+        let watches: Vec<Valve> = servers.iter().map(|_| Valve::default()).collect();
+        let connect = |(server, valve): (&ApiServer, &Valve)| {
+            Arc::new(ServerConnection::new(server.port.clone(), valve.clone()))
+        };
+        let connections = servers.iter().zip(&watches).map(connect).collect();
+
+        Clients { connections, watches, machine: Machine::new(CLIENTS, 0) }
+    }
+
+    pub(super) fn start_workload(&self, options: Options) -> Workload {
+        let connections =
+            self.connections.iter().map(|connection| Arc::clone(connection) as Arc<dyn Connection>).collect();
+        let _entered = self.machine.handle().enter();
+        Workload::start(connections, options)
+    }
+
+    /// Runs a client, until the end of the run at the latest.
+    pub(super) fn spawn<T: Send + 'static>(
+        &self,
+        client: impl Future<Output = T> + Send + 'static,
+    ) -> JoinHandle<T> {
+        self.machine.handle().spawn(client)
+    }
+
+    pub(super) fn step(&mut self, now: u64, receivers: &[Address]) {
+        if self.machine.is_due(now, receivers) {
+            self.machine.run(now, 0, pending::<()>());
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! The storage cluster, the API servers and their clients, which advance in steps of a millisecond.
 
 use super::api_server::{ApiServer, FIRST_ADDRESS};
-use super::clients::Clients;
+use super::connection::Clients;
 use super::faults::Faults;
 use super::machine::switch_to_storage;
 use super::members::{MemberConnector, MemberNames, NODES};

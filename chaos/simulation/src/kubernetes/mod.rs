@@ -2,7 +2,7 @@
 //! `pintle-guarantees`.
 //!
 //! ```text
-//! clients     the workload, probes and an administrator; `connection` is their HTTP/2 client
+//! connection  the HTTP/2 clients of the workload, of probes and of an administrator
 //!    |        simulated sockets
 //! api_server  the production server, with the `settings` of the seed
 //!    |        simulated sockets
@@ -18,8 +18,6 @@
 #![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
 mod api_server;
-mod caches;
-mod clients;
 mod connection;
 mod control_plane;
 mod faults;

@@ -1,8 +1,7 @@
 //! One client for each API server that creates ConfigMaps, the markers, and never deletes one. They show that
 //! the server makes progress, and after a restore that it serves nothing of the lost history.
 
-use super::clients::Clients;
-use super::connection::ServerConnection;
+use super::connection::{Clients, ServerConnection};
 use crate::network::Network;
 use http::Method;
 use parking_lot::Mutex;

@@ -1,17 +1,24 @@
 //! The phases of a seed: start, faults under the workload, recovery, and the checks.
+//!
+//! The last check of a run: each watch cache ends with exactly the objects that storage has. The workload can't check
+//! that, because it does not see storage.
 
 use super::api_server::ApiServer;
-use super::caches::CONFIG_MAPS;
 use super::control_plane::ControlPlane;
 use super::faults::Fault;
 use super::installation;
+use super::probes::{Versions, listed_versions};
 use super::settings::{ApiSeed, STORAGE_PREFIX, keeps_history};
 use crate::random::Random;
 use crate::simulation::{Outcome, SECOND};
+use http::Method;
 use pintle_chaos::bounds::Bound;
 use pintle_guarantees::{Call, Options, Recording, Scenario, Summary, Workload, check};
+use pintle_wire::etcdserverpb::RangeRequest;
+use serde_json::Value;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -35,6 +42,10 @@ const AFTER_RESTORE_DURATION: u64 = 3 * SECOND;
 const READY_INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout of the start, and of the end of the workload.
 const PHASE_TIMEOUT: u64 = 180 * SECOND;
+
+/// Time after the last fault within which a cache must equal storage. It covers the time after which a cache
+/// opens a stalled watch again.
+const AGREE_WITHIN: u64 = 40 * SECOND;
 
 /// What a seed does. Each has few scenarios, so that they get many requests for little CPU time.
 #[derive(Debug)]
@@ -304,4 +315,77 @@ impl ControlPlane {
         std::mem::forget(self);
         outcome
     }
+
+    fn check_caches(&mut self) {
+        let deadline = self.net.now() + AGREE_WITHIN;
+        for server in 0..self.servers.len() {
+            for resource in RESOURCES {
+                // Controllers may still write.
+                while let Err(difference) = self.compare_cache(server, resource) {
+                    if self.has_violations() {
+                        return;
+                    }
+                    if self.net.now() > deadline {
+                        let address = self.servers[server].address;
+                        let key = resource.key;
+                        self.storage.violations.push(format!(
+                            "the cache of API server {address} differs from storage in {key}: {difference}"
+                        ));
+                        return;
+                    }
+                    self.step_until(SECOND / 2, |_| false);
+                }
+            }
+        }
+    }
+
+    /// Returns the first difference as the error.
+    fn compare_cache(&mut self, server: usize, resource: Resource) -> Result<(), String> {
+        let connection = Arc::clone(&self.clients.connections[server]);
+        let target = format!("{}?resourceVersion=0", resource.path);
+        let listing = async move { connection.call(Method::GET, &target, &Value::Null).await };
+        let list = self.complete(AGREE_WITHIN, listing).ok_or("the list has not ended")??;
+
+        let cached = listed_versions(&list);
+        let stored = self.stored_versions(resource)?;
+        if let Some(name) =
+            cached.keys().chain(stored.keys()).find(|name| cached.get(*name) != stored.get(*name))
+        {
+            return Err(format!("{name} has version {:?}, not {:?}", cached.get(name), stored.get(name)));
+        }
+        Ok(())
+    }
+
+    /// Reads from a member, without its API.
+    fn stored_versions(&self, resource: Resource) -> Result<Versions, String> {
+        let prefix = format!("{STORAGE_PREFIX}{}/", resource.key);
+        let request = RangeRequest {
+            key: prefix.clone().into(),
+            range_end: format!("{STORAGE_PREFIX}{}0", resource.key).into(),
+            keys_only: true,
+            ..RangeRequest::default()
+        };
+        let node = self.newest_node().ok_or("no storage member runs")?;
+        let found = node.store().range(&request).map_err(|error| error.to_string())?;
+
+        let name = |key: &[u8]| String::from_utf8_lossy(&key[prefix.len()..]).into_owned();
+        Ok(found.kvs.iter().map(|kv| (name(&kv.key), kv.mod_revision.to_string())).collect())
+    }
 }
+
+/// A resource that the workload writes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Resource {
+    path: &'static str,
+    /// Below the storage prefix.
+    key: &'static str,
+}
+
+const CONFIG_MAPS: Resource = Resource { path: "/api/v1/configmaps", key: "configmaps" };
+const RESOURCES: [Resource; 5] = [
+    CONFIG_MAPS,
+    Resource { path: "/api/v1/namespaces", key: "namespaces" },
+    Resource { path: "/api/v1/resourcequotas", key: "resourcequotas" },
+    Resource { path: "/api/v1/services", key: "services/specs" },
+    Resource { path: "/apis/rbac.authorization.k8s.io/v1/rolebindings", key: "rolebindings" },
+];

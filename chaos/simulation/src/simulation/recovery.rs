@@ -1,6 +1,6 @@
 //! The cluster after the last fault, and after a restore.
 
-use super::workload::Workload;
+use super::run::Workload;
 use super::{SECOND, Simulation};
 use crate::checks::{FinalState, History};
 use crate::host::MEMBERS;

@@ -1,15 +1,14 @@
 //! The report as one HTML page, without scripts and without links to anything else. All text of a server or of
 //! the user goes through [`Escaped`].
 
-mod text;
 mod timeline;
 mod violations;
 
 use super::report::{Conclusion, Finding, Report, Verdict};
 use super::terminal::clock;
 use pintle_guarantees::Outage;
-use std::fmt::{self, Formatter};
-use text::{Escaped, span};
+use std::fmt::{self, Formatter, Write};
+use std::time::Duration;
 
 const STYLE: &str = include_str!("style.css");
 
@@ -125,4 +124,31 @@ fn outages(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
         writeln!(f, "<tr><td>{}<td>{scope}<td>{recovery}<td>{}", clock(outage.begun), outage.failed_writes)?;
     }
     writeln!(f, "</table>")
+}
+
+/// Text that is no markup, in an element or in a quoted attribute.
+struct Escaped<T>(T);
+
+impl<T: fmt::Display> fmt::Display for Escaped<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for character in self.0.to_string().chars() {
+            match character {
+                '&' => f.write_str("&amp;")?,
+                '<' => f.write_str("&lt;")?,
+                '>' => f.write_str("&gt;")?,
+                '"' => f.write_str("&quot;")?,
+                '\'' => f.write_str("&#39;")?,
+                other => f.write_char(other)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A latency or the length of an outage, such as `12 ms` or `3.4 s`.
+fn span(duration: Duration) -> String {
+    if duration < Duration::from_secs(1) {
+        return format!("{:.0} ms", duration.as_secs_f64() * 1000.0);
+    }
+    format!("{:.1} s", duration.as_secs_f64())
 }

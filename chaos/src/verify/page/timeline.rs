@@ -1,7 +1,6 @@
 //! The timeline: latency, requests and errors, with outages and violations, as SVG on one time axis.
 
-use super::text::span;
-use super::violations;
+use super::{span, violations};
 use crate::verify::report::Report;
 use crate::verify::terminal::clock;
 use pintle_guarantees::Second;

@@ -1,6 +1,6 @@
 //! Each violation, with the requests that prove it.
 
-use super::text::{Escaped, span};
+use super::{Escaped, span};
 use crate::verify::report::Report;
 use pintle_guarantees::{Call, Event, Outcome, Recording, Violation};
 use std::fmt::{self, Formatter};

@@ -1,4 +1,5 @@
-//! Requests that are repeated as a controller would: while the server is busy, or a change has not taken effect.
+//! Requests that are repeated as a controller would: while the server is busy, or a change has not taken effect. Also
+//! has the paths of the APIs.
 
 use crate::Call;
 use bytes::Bytes;
@@ -15,6 +16,14 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Number of characters that an error shows of a response.
 const SHOWN_MAX: usize = 400;
+
+pub(super) const CORE: &str = "/api/v1";
+pub(super) const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+
+pub(super) const NAMESPACES: &str = "/api/v1/namespaces";
+pub(super) const NODES: &str = "/api/v1/nodes";
+pub(super) const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+pub(super) const TOKEN_REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
 
 /// A request that was rejected, or did not get the expected response in time.
 #[derive(Debug, thiserror::Error)]
@@ -162,3 +171,26 @@ where
     let result = timeout(TIMEOUT, attempts).await;
     result.map_err(|_| call.error(format!("after {} s: {last_failure}", TIMEOUT.as_secs())))
 }
+
+pub(super) const MUTATING_WEBHOOKS: &str =
+    "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
+pub(super) const VALIDATING_WEBHOOKS: &str =
+    "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+pub(super) const MUTATING_POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies";
+pub(super) const MUTATING_BINDINGS: &str =
+    "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicybindings";
+pub(super) const VALIDATING_POLICIES: &str =
+    "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
+pub(super) const VALIDATING_BINDINGS: &str =
+    "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
+
+/// The collections of webhooks and policies, in the order in which they are emptied. Servers before Kubernetes 1.36
+/// lack those of mutating policies.
+pub const ADMISSION_COLLECTIONS: [&str; 6] = [
+    MUTATING_WEBHOOKS,
+    VALIDATING_WEBHOOKS,
+    MUTATING_BINDINGS,
+    MUTATING_POLICIES,
+    VALIDATING_BINDINGS,
+    VALIDATING_POLICIES,
+];

@@ -1,9 +1,11 @@
 //! The clients of the scenario.
 //!
-//! They work in rounds, each with new names. That bounds the history of a name, and a write with an unknown
-//! outcome, which may be applied at any later time, excuses nothing in later rounds.
+//! They work in rounds, each with new names. That bounds the history of a name, and a write with an unknown outcome,
+//! which may be applied at any later time, excuses nothing in later rounds.
+//!
+//! One client changes the CRD of the custom resources, but never the fields that the checks read. `v1` is always
+//! served; requests to `v2` may get a 404.
 
-mod crd;
 mod lists;
 mod pool;
 mod watchers;
@@ -13,11 +15,12 @@ use super::draft::Draft;
 use super::kind::{Endpoint, Kind, SECOND_SUFFIX, SERVICE_ACCOUNT};
 use super::object::COLORS;
 use super::selector::Selector;
-use crate::client::Client;
+use crate::client::{CRDS, Client, Request};
 use crate::error::Error;
 use futures_util::future::{join_all, try_join_all};
 use pool::Pool;
-use serde_json::json;
+use rand::Rng;
+use serde_json::{Value, json};
 use watchers::{Choice, Watcher};
 
 /// Least number of writers. Each stays with one server, so that a server that hangs can't hold up all of
@@ -26,6 +29,11 @@ const MIN_WRITERS: usize = 3;
 
 /// Number of requests that race for one object.
 const RACERS: usize = 3;
+
+const VERSIONS: [&str; 2] = ["v1", "v2"];
+
+/// Most pauses between two changes. Most changes end all watches.
+const MAX_PAUSES: usize = 60;
 
 pub(in crate::scenarios) async fn run(mut client: Client, kind: Kind) -> Result<(), Error> {
     let pool = &prepare(&mut client, kind).await?;
@@ -41,7 +49,7 @@ pub(in crate::scenarios) async fn run(mut client: Client, kind: Kind) -> Result<
     let crd_client = client.fork();
     let crd = async {
         if kind == Kind::Custom {
-            crd::change(crd_client).await;
+            change_crd(crd_client).await;
         }
     };
 
@@ -73,9 +81,9 @@ async fn prepare(client: &mut Client, kind: Kind) -> Result<Pool, Error> {
 
     let mut api_versions = vec!["v1".to_owned()];
     if kind == Kind::Custom {
-        crd::create(client).await?;
+        create_crd(client).await?;
         let group = client.options().crd_group();
-        api_versions = crd::VERSIONS.map(|version| format!("{group}/{version}")).into();
+        api_versions = VERSIONS.map(|version| format!("{group}/{version}")).into();
     }
 
     let endpoint = |api_version| Endpoint { kind, api_version, namespace: namespace.clone() };
@@ -97,4 +105,75 @@ async fn prepare_namespace(client: &mut Client, kind: Kind, suffix: &str) -> Res
         client.create(&accounts, json!({"metadata": {"name": SERVICE_ACCOUNT}})).await?;
     }
     Ok(namespace)
+}
+
+/// What changes in the CRD.
+#[derive(Debug, Default)]
+struct Variant {
+    /// Only in descriptions, so that Pintle's watches continue.
+    edition: u64,
+    /// Whether the schema has a field with a default, which objects gain and lose when they are read.
+    has_default: bool,
+    hides_v2: bool,
+    stores_v2: bool,
+}
+
+async fn create_crd(client: &mut Client) -> Result<(), Error> {
+    let crd = json!({
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": client.options().crd_name()},
+        "spec": {
+            "group": client.options().crd_group(),
+            "names": {"kind": Kind::Custom.name(), "plural": Kind::Custom.plural()},
+            "scope": "Namespaced",
+            "versions": Variant::default().versions(),
+        },
+    });
+
+    client.create_crd(crd).await
+}
+
+/// Changes one thing after the other, until the load is to stop.
+async fn change_crd(mut client: Client) {
+    let path = format!("{CRDS}/{}", client.options().crd_name());
+    let mut variant = Variant::default();
+
+    loop {
+        for _ in 0..client.random.random_range(1..MAX_PAUSES) {
+            if !client.pause().await {
+                return;
+            }
+        }
+
+        match client.random.random_range(0..4) {
+            // Mostly served, so that its watches get events.
+            _ if variant.hides_v2 => variant.hides_v2 = false,
+            0 => variant.hides_v2 = true,
+            1 => variant.has_default = !variant.has_default,
+            2 => variant.stores_v2 = !variant.stores_v2,
+            _ => variant.edition += 1,
+        }
+        client.send(Request::merge_patch(&path, json!({"spec": {"versions": variant.versions()}}))).await;
+    }
+}
+
+impl Variant {
+    fn versions(&self) -> Value {
+        let text = json!({"type": "string"});
+        let mut fields = json!({"write": text, "before": text, "padding": text});
+        if self.has_default {
+            fields["size"] = json!({"type": "integer", "default": 1});
+        }
+
+        let schema = json!({"openAPIV3Schema": {
+            "type": "object",
+            "description": format!("Test object of pintle-chaos, edition {}.", self.edition),
+            "properties": {"spec": {"type": "object", "properties": fields}},
+        }});
+        json!([
+            {"name": VERSIONS[0], "served": true, "storage": !self.stores_v2, "schema": schema},
+            {"name": VERSIONS[1], "served": !self.hides_v2, "storage": self.stores_v2, "schema": schema},
+        ])
+    }
 }
