@@ -24,7 +24,6 @@ mod bootstrap;
 mod cells;
 mod configuration;
 pub mod custom;
-mod document_type;
 pub mod feature_gates;
 pub mod fields;
 mod load;
@@ -40,18 +39,17 @@ pub mod validation;
 
 pub use bootstrap::{BootstrapObject, bootstrap};
 pub use configuration::configuration;
-pub use document_type::document_type;
 pub use openapi::{Descriptions, OpenApiTypes, descriptions, openapi_types};
 pub use quality_of_service::quality_of_service;
 pub use server_resource::server_resource;
 
 use aws_lc_rs::digest;
 use load::types::Definitions;
-use pintle_meta::{GroupVersionKind, KubernetesVersion, Str, base64};
+use pintle_meta::{GroupVersion, GroupVersionKind, KubernetesVersion, Str, base64};
 use pintle_schema::{Resource, Struct};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 /// Oldest release in `data/input/releases.facts`. Earlier versions have its types, and the fields in
 /// `data/removed/fields.facts`.
@@ -146,3 +144,38 @@ pub fn storage_version_hash(kind: &GroupVersionKind) -> String {
     let digest = digest::digest(&digest::SHA256, text.as_bytes());
     base64::encode(&digest.as_ref()[..8])
 }
+
+/// Type of a document in a server of this version. The types of Status, tables, partial metadata and discovery belong
+/// to every group. Documents of core discovery have no `apiVersion`.
+pub fn document_type(api_version: &str, kind: &str, version: KubernetesVersion) -> Option<Arc<Struct>> {
+    let group_version = match api_version {
+        "" | "meta.k8s.io/v1" => GroupVersion::new("", "v1"),
+        "meta.k8s.io/v1beta1" if kind == "PartialObjectMetadataList" => {
+            return Some(Arc::clone(&PARTIAL_LIST_V1BETA1));
+        }
+        "meta.k8s.io/v1beta1" => GroupVersion::new("", "v1"),
+        other => GroupVersion::parse(other).ok()?,
+    };
+    catalog_of(version).kind(&group_version.with_kind(kind)).cloned()
+}
+
+/// In v1beta1, the two fields of PartialObjectMetadataList have each other's numbers.
+static PARTIAL_LIST_V1BETA1: LazyLock<Arc<Struct>> = LazyLock::new(|| {
+    let kind = GroupVersion::new("", "v1").with_kind("PartialObjectMetadataList");
+    let list = catalog().kind(&kind).expect("the catalog has the types that every group shares");
+
+    let mut fields = list.fields().to_vec();
+    for field in &mut fields {
+        field.number = match field.number {
+            1 => 2,
+            2 => 1,
+            other => other,
+        };
+    }
+
+    let go_type = "v1beta1.PartialObjectMetadataList";
+    let name = "PartialObjectMetadataList";
+    let beta = Struct::new(name, go_type, format!("io.k8s.apimachinery.pkg.apis.meta.{go_type}"), false);
+    beta.lay_out(fields, Vec::new());
+    Arc::new(beta)
+});

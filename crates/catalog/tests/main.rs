@@ -19,4 +19,3 @@ mod spelling;
 mod stored;
 mod stored_versions;
 mod upstream;
-mod yaml;

@@ -15,7 +15,6 @@ mod resource_quota;
 mod secret;
 mod service;
 mod service_account;
-mod volumes;
 
 pub use service::allocation as service_allocation;
 

@@ -1,6 +1,6 @@
 //! PersistentVolumeClaim.
 
-use super::volumes::{access_modes, phase, spec_text, storage, storage_class};
+use super::persistent_volume::{access_modes, phase, spec_text, storage, storage_class};
 use crate::cells::{is_set, non_null_at};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};

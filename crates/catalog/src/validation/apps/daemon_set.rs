@@ -3,8 +3,8 @@
 //! `spec.templateGeneration`, which kube-apiserver validates too, is always valid: the strategy sets it.
 
 use super::{
-    non_negative_each, rolling_update, validate_collision_count, validate_matches_template,
-    validate_non_empty_selector, validate_ratcheted_selector, validate_restart_always,
+    non_negative_each, validate_collision_count, validate_matches_template, validate_non_empty_selector,
+    validate_ratcheted_selector, validate_restart_always, validate_rolling_update_daemon_set,
 };
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::LabelSelector;
@@ -80,9 +80,7 @@ fn validate_daemon_set_spec(
 fn validate_daemon_set_update_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
     match strategy.get("type").text() {
         "OnDelete" => {}
-        "RollingUpdate" => {
-            rolling_update::validate_rolling_update_daemon_set(&strategy.get("rollingUpdate"), errors)
-        }
+        "RollingUpdate" => validate_rolling_update_daemon_set(&strategy.get("rollingUpdate"), errors),
         _ => errors.push(strategy.not_supported(&["RollingUpdate", "OnDelete"])),
     }
 }

@@ -1,8 +1,8 @@
 //! Deployment.
 
 use super::{
-    each_at_most, non_negative_each, rolling_update, validate_collision_count, validate_replica_set_template,
-    validate_required_selector, workload_warnings,
+    each_at_most, non_negative_each, validate_collision_count, validate_replica_set_template,
+    validate_required_selector, validate_rolling_update_deployment, workload_warnings,
 };
 use crate::validation::pod::PodOptions;
 use pintle_meta::Value;
@@ -75,7 +75,7 @@ fn validate_deployment_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorLis
             errors.push(rolling_update.forbidden("may not be specified when strategy `type` is 'Recreate'"));
         }
         "Recreate" => {}
-        "RollingUpdate" => rolling_update::validate_rolling_update_deployment(&rolling_update, errors),
+        "RollingUpdate" => validate_rolling_update_deployment(&rolling_update, errors),
         _ => errors.push(strategy.not_supported(&["Recreate", "RollingUpdate"])),
     }
 }

@@ -1,8 +1,8 @@
 //! StatefulSet.
 
 use super::{
-    each_at_most, non_negative_each, rolling_update, template_warnings, validate_collision_count,
-    validate_matches_template, validate_required_selector, validate_restart_always,
+    each_at_most, non_negative_each, template_warnings, validate_collision_count, validate_matches_template,
+    validate_required_selector, validate_restart_always, validate_rolling_update_stateful_set,
 };
 use crate::feature_gates::Gate;
 use crate::validation::core::{claim_warnings, validate_persistent_volume_claim_spec};
@@ -158,7 +158,7 @@ fn validate_update_strategy(strategy: &FieldValue<'_>, allows_recreate: bool, er
         "" => errors.push(strategy.required("")),
         "RollingUpdate" => {
             if rolling_update.is_set() {
-                rolling_update::validate_rolling_update_stateful_set(&rolling_update, errors);
+                validate_rolling_update_stateful_set(&rolling_update, errors);
             }
         }
         ty if ty == "OnDelete" || (ty == "Recreate" && allows_recreate) => {

@@ -1,10 +1,10 @@
 //! Allocation result of a ResourceClaim.
 
+use super::device_taint_rule::validate_device_toleration;
 use super::names::{validate_label, validate_pool_name, validate_uid};
 use super::requests::{
     ITEMS_MAX, validate_device_configuration, validate_request_name_ref, validate_request_name_refs,
 };
-use super::taints::validate_device_toleration;
 use super::validate_slice;
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::{Rule, validate_rules};

@@ -3,8 +3,8 @@
 use super::allocation::validate_device_binding_parameters;
 use super::capacity::validate_device_capacity;
 use super::counters::validate_counter_consumptions;
+use super::device_taint_rule::validate_device_taint;
 use super::names::{validate_label, validate_qualified_name};
-use super::taints::validate_device_taint;
 use super::{validate_map, validate_slice};
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::validate_union;

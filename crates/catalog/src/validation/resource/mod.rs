@@ -14,7 +14,6 @@ mod resource_claim;
 mod resource_pool_status_request;
 mod resource_slice;
 mod selectors;
-mod taints;
 #[cfg(test)]
 mod tests;
 

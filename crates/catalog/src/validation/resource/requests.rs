@@ -1,8 +1,8 @@
 //! Device requests, constraints and configuration of a claim.
 
+use super::device_taint_rule::validate_device_toleration;
 use super::names::{validate_fully_qualified_name, validate_label, validate_subdomain};
 use super::selectors::validate_selectors;
-use super::taints::validate_device_toleration;
 use super::{by_itself, by_name, validate_set, validate_slice};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::validate_csi_driver_name;

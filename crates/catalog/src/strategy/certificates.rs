@@ -1,7 +1,8 @@
-//! CertificateSigningRequest: requesting user, and times of conditions.
+//! Strategies of certificates.k8s.io: CertificateSigningRequest with its requesting user and the times of its
+//! conditions, ClusterTrustBundle and PodCertificateRequest.
 
 use crate::cells::{condition, non_empty_or};
-use crate::fields::{definition, items_mut, set, set_at};
+use crate::fields::{definition, items_mut, keep_metadata, keep_status, set, set_at};
 use pintle_meta::time::{Duration, Time, human_duration};
 use pintle_meta::{Map, Value};
 use pintle_schema::validation::UserInfo;
@@ -10,9 +11,21 @@ use std::collections::HashMap;
 
 const CONDITIONS: [&str; 2] = ["status", "conditions"];
 
+const POD_REQUEST_TYPE: &str = "io.k8s.api.certificates.v1beta1.PodCertificateRequest";
+
+/// Strategy of a kind in this group; `None` for the default one.
+pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
+    match kind {
+        "CertificateSigningRequest" => Some(Box::new(CertificateSigningRequest)),
+        "ClusterTrustBundle" => Some(Box::new(ClusterTrustBundle)),
+        "PodCertificateRequest" => Some(Box::new(PodCertificateRequest)),
+        _ => None,
+    }
+}
+
 /// certificates.k8s.io CertificateSigningRequest.
 #[derive(Debug)]
-pub(super) struct CertificateSigningRequest;
+struct CertificateSigningRequest;
 
 impl Strategy for CertificateSigningRequest {
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
@@ -40,7 +53,7 @@ impl Strategy for CertificateSigningRequest {
         vec![
             non_empty_or(object, &["spec", "signerName"], "<none>").into(),
             duration.unwrap_or_else(|| "<none>".to_owned()).into(),
-            state(object).into(),
+            signing_request_state(object).into(),
         ]
     }
 }
@@ -111,7 +124,7 @@ fn identity(condition: &Value) -> [&str; 2] {
 }
 
 /// Denied has priority over Approved.
-fn state(object: &Value) -> String {
+fn signing_request_state(object: &Value) -> String {
     let has = |kind: &str| condition(object, kind).is_some();
     let approval = match (has("Denied"), has("Approved")) {
         (true, _) => "Denied",
@@ -127,6 +140,52 @@ fn state(object: &Value) -> String {
         text.push_str(",Issued");
     }
     text
+}
+
+/// certificates.k8s.io ClusterTrustBundle.
+#[derive(Debug)]
+struct ClusterTrustBundle;
+
+impl Strategy for ClusterTrustBundle {
+    fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
+        vec![non_empty_or(object, &["spec", "signerName"], "<none>").into()]
+    }
+}
+
+/// certificates.k8s.io PodCertificateRequest.
+#[derive(Debug)]
+struct PodCertificateRequest;
+
+impl Strategy for PodCertificateRequest {
+    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+        keep_status(definition(POD_REQUEST_TYPE), object, None);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+        keep_status(definition(POD_REQUEST_TYPE), object, Some(old));
+    }
+
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+        keep_metadata(definition(POD_REQUEST_TYPE), object, old);
+    }
+
+    /// v1 lacks `pkixPublicKey` and `proofOfPossession`, which older kubelets send.
+    fn loses_fields_in(&self, version: &str) -> bool {
+        version == "v1"
+    }
+
+    /// The last terminal condition; validation allows only one.
+    fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
+        let is_terminal =
+            |condition: &'_ Value| matches!(condition_type(condition), "Issued" | "Denied" | "Failed");
+        let terminal =
+            object.items_at(&["status", "conditions"]).iter().rfind(|condition| is_terminal(condition));
+        vec![terminal.map_or("Pending", condition_type).into()]
+    }
+}
+
+fn condition_type(condition: &Value) -> &str {
+    condition.text_at(&["type"])
 }
 
 #[cfg(test)]
@@ -170,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn table_cells_match_kube_apiserver() {
+    fn signing_request_cells_match_kube_apiserver() {
         check(
             &CertificateSigningRequest,
             &[
@@ -185,6 +244,17 @@ mod tests {
                         "conditions":[{"type":"Failed"},{"type":"Approved"},{"type":"Denied"}]}}"#,
                     r#"["s","<none>","Denied,Failed"]"#,
                 ),
+            ],
+        );
+    }
+
+    #[test]
+    fn pod_request_cells_match_kube_apiserver() {
+        check(
+            &PodCertificateRequest,
+            &[
+                (r#"{"status":{}}"#, r#"["Pending"]"#),
+                (r#"{"status":{"conditions":[{"type":"Denied"},{"type":"Other"}]}}"#, r#"["Denied"]"#),
             ],
         );
     }
