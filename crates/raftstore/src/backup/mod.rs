@@ -7,7 +7,7 @@
 //! keys      backup > its current keys and values
 //! builder   keys in any order > backup
 //! restore   backup > data directory of one member of a new cluster
-//! export    backup > snapshot of etcd
+//! export    backup > snapshot for `etcdutl snapshot restore`, to migrate back to etcd
 //! check     data directory of a stopped member > damaged files, and what a start would do
 //! ```
 //!
@@ -16,22 +16,28 @@
 mod backup_file;
 mod builder;
 mod check;
-mod export;
 mod read_only;
 mod restore;
 
-use crate::log;
 use crate::node::DataDirError;
 use crate::snapshots::SnapshotError;
+use crate::{etcd_snapshot, log};
+use aws_lc_rs::digest::{Context, SHA256};
+use backup_file::BackupFile;
 pub use backup_file::{BackupKeys, Status, status};
 pub use builder::BackupBuilder;
 pub(crate) use builder::initial_metadata;
 pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
-pub use export::{Exported, export};
 use pintle_wire::pintle::tenants::AuthState;
+use restore::select_records;
 pub use restore::{RestoreOptions, Restored, restore, restore_at};
+use std::fs::File;
 use std::io;
-use std::path::PathBuf;
+use std::io::{BufWriter, Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+
+/// Bytes hashed at once.
+const AT_ONCE: usize = 1 << 20;
 
 /// Summary of the users, roles and tenants in a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -157,4 +163,83 @@ pub enum BackupError {
         /// Requested increase.
         bump: u64,
     },
+}
+
+/// Summary of an exported snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Exported {
+    /// Revision from which etcd continues.
+    pub revision: u64,
+    /// Number of keys.
+    pub keys: u64,
+    /// Number of leases.
+    pub leases: u64,
+    /// Users, roles and tenants of the backup. The tenants are not exported.
+    pub auth: AuthSummary,
+}
+
+/// Writes the keys, leases, users and roles of `backup` to `file`, an empty file at `path`, in the format of etcd's snapshots: a
+/// bbolt file followed by its SHA-256. Revisions are kept, and all revisions below the last one are compacted. Blocks.
+///
+/// # Errors
+/// [`BackupError`]; the file is incomplete then.
+pub fn export(
+    backup: &Path,
+    path: &Path,
+    file: File,
+    progress: Progress<'_>,
+) -> Result<Exported, BackupError> {
+    let unwritable = |source| BackupError::Io { path: path.to_owned(), source };
+    let content = BackupFile::open(backup, progress)?;
+    let (header, kept) = select_records(&content, true, progress)?;
+
+    let mut written = 0;
+    let file = etcd_snapshot::write::<_, ExportError>(BufWriter::new(file), &header, |add| {
+        let outcome = content.visit::<ExportError>(&mut |record| {
+            written += record.encoded_len() as u64;
+            progress(Stage::Writing, content.progress(written), content.size);
+            if kept.has(&record) { add(&record) } else { Ok(()) }
+        });
+        outcome.map(drop)
+    });
+    let file = file.map_err(|error| match error {
+        ExportError::Io(source) => unwritable(source),
+        ExportError::Snapshot(error) => error.into(),
+    })?;
+
+    let file = file.into_inner().map_err(|error| unwritable(error.into_error()))?;
+    add_hash(file).map_err(unwritable)?;
+
+    let auth = header.metadata.rights.state().into();
+    Ok(Exported {
+        revision: header.metadata.revision,
+        keys: kept.count,
+        leases: header.leases.len() as u64,
+        auth,
+    })
+}
+
+/// Error of an export, from the backup or the new file.
+#[derive(Debug, thiserror::Error)]
+enum ExportError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Snapshot(#[from] SnapshotError),
+}
+
+/// Appends the hash of a file and syncs it.
+fn add_hash(mut file: File) -> io::Result<()> {
+    let mut context = Context::new(&SHA256);
+    let mut buffer = vec![0; AT_ONCE];
+    file.seek(SeekFrom::Start(0))?;
+    loop {
+        match file.read(&mut buffer)? {
+            0 => break,
+            length => context.update(&buffer[..length]),
+        }
+    }
+
+    file.write_all(context.finish().as_ref())?;
+    file.sync_all()
 }

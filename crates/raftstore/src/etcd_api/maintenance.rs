@@ -1,12 +1,13 @@
-//! The Maintenance service.
+//! The Maintenance service, and gRPC health checks. As in etcd, the server counts as serving while it responds. Use
+//! `/readyz` to check whether there is a quorum.
 
 use super::interceptor::Needs;
 use super::{CLUSTER_VERSION, MAX_CLUSTER_VERSION, PURGE_LOG, Service, snapshot};
 use crate::node::ETCD_VERSION;
 use crate::node::{Alarm, AlarmKind, NodeError};
 use crate::store::{DefragmentError, ReadError};
-use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
+use futures_util::{StreamExt, stream};
 use pintle_wire::etcdserverpb::alarm_request::AlarmAction;
 use pintle_wire::etcdserverpb::downgrade_request::DowngradeAction;
 use pintle_wire::etcdserverpb::maintenance_server::Maintenance;
@@ -16,6 +17,9 @@ use pintle_wire::etcdserverpb::{
     HashResponse, MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, SnapshotResponse, StatusRequest,
     StatusResponse,
 };
+use pintle_wire::grpc::health::health_check_response::ServingStatus;
+use pintle_wire::grpc::health::health_server::Health;
+use pintle_wire::grpc::health::{HealthCheckRequest, HealthCheckResponse};
 use pintle_wire::pintle::batch;
 use std::sync::Arc;
 use tonic::metadata::MetadataValue;
@@ -236,4 +240,39 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 
 fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+#[async_trait]
+impl Health for Service {
+    type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
+
+    async fn check(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<HealthCheckResponse>, Status> {
+        match status(request.get_ref()) {
+            ServingStatus::ServiceUnknown => Err(Status::not_found("unknown service")),
+            status => Ok(Response::new(HealthCheckResponse { status: status.into() })),
+        }
+    }
+
+    async fn watch(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
+        let status = status(request.get_ref());
+
+        let node = self.node.clone();
+        let end = stream::once(async move {
+            node.stopping().await;
+            Err(Status::unavailable("etcdserver: server stopped"))
+        });
+
+        let first = stream::iter([Ok(HealthCheckResponse { status: status.into() })]);
+        Ok(Response::new(first.chain(end).boxed()))
+    }
+}
+
+fn status(request: &HealthCheckRequest) -> ServingStatus {
+    if request.service.is_empty() { ServingStatus::Serving } else { ServingStatus::ServiceUnknown }
 }

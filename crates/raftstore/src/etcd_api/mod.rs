@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! interceptor                                     who the client is, and whether this member serves it
-//! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services; `auth` also has our tenants
-//! health                                          gRPC health checks
+//! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services; `auth` also has our tenants,
+//!                                                 and `maintenance` the gRPC health checks
 //! batch                                           our extension for API servers: many calls; `kv` has that for scans
 //! status  message_limit                           errors as gRPC status
 //! ```
@@ -11,7 +11,6 @@
 mod auth;
 mod batch;
 mod cluster;
-mod health;
 mod interceptor;
 mod kv;
 mod lease;

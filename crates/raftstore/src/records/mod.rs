@@ -15,7 +15,6 @@ mod block;
 mod block_index;
 mod cache;
 mod disk_builder;
-mod driver;
 mod history;
 mod lease_set;
 mod load;
@@ -40,7 +39,6 @@ use crate::histograms::STATE_WRITE;
 use crate::key_index::{Change, ChangeId, LeaseRecord, SizedChange};
 use block_index::BlockIndex;
 use cache::Cache;
-use driver::Driver;
 use history::RecentRevisions;
 use metadata::DiskMetadata;
 use parking_lot::{Mutex, RwLock};
@@ -48,7 +46,7 @@ use queue::{Item, Queue, QueueBounds};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use writer::Writer;
+use writer::{Driver, Writer};
 
 /// Memory limits and write intervals.
 #[derive(Clone, Copy, Debug)]

@@ -2,13 +2,14 @@
 
 use super::authority::AuthorityFilter;
 use super::listener::{Listener, Listening};
-use super::rejection_log::Rejections;
 use crate::call_memory::{Client, ConnectionInfo, FlowsByName};
 use crate::node::Node;
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream::{self, Stream, StreamExt};
+use parking_lot::Mutex;
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
 use pintle_tls::{Certificate, ServerTls};
+use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::Pin;
@@ -18,6 +19,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
@@ -30,6 +32,11 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const HANDSHAKES_MAX: usize = 1024;
 /// Accepted connections waiting for the server.
 const WAITING_MAX: usize = 64;
+
+/// Interval between log messages about the same address.
+const SILENCE: Duration = Duration::from_secs(10 * 60);
+/// Maximum number of stored addresses.
+const ADDRESSES_MAX: usize = 256;
 
 trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
@@ -277,5 +284,64 @@ impl AsyncWrite for Connection {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}
+
+/// Logs failed TLS handshakes, so that operators notice missing certificates. Clients retry forever, so each address is
+/// logged at most once per interval.
+///
+/// Addresses of rejected clients and the time when each was logged.
+#[derive(Debug, Default)]
+struct Rejections(Mutex<HashMap<IpAddr, Instant>>);
+
+impl Rejections {
+    /// Logs that the listener at `url` rejected a client.
+    fn log(&self, client: IpAddr, url: &str, error: &io::Error) {
+        let reason = pintle_tls::tls_error_text(error).unwrap_or_else(|| error.to_string());
+        // Load balancers check ports by connecting and disconnecting.
+        let is_probe = matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);
+
+        if !is_probe && self.is_due(client, Instant::now()) {
+            tracing::warn!(%client, url, reason, "connection rejected: TLS handshake failed");
+        } else {
+            tracing::debug!(%client, url, reason, "connection rejected: TLS handshake failed");
+        }
+    }
+
+    fn is_due(&self, client: IpAddr, now: Instant) -> bool {
+        let mut logged = self.0.lock();
+        if logged.get(&client).is_some_and(|at| now < *at + SILENCE) {
+            return false;
+        }
+
+        if logged.len() >= ADDRESSES_MAX {
+            logged.retain(|_, at| now < *at + SILENCE);
+        }
+        if logged.len() >= ADDRESSES_MAX {
+            return false;
+        }
+
+        logged.insert(client, now);
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn logs_an_address_once_per_interval() {
+        let rejections = Rejections::default();
+        let now = Instant::now();
+        let address = |number: usize| IpAddr::from([10, 0, (number / 256) as u8, (number % 256) as u8]);
+
+        assert!(rejections.is_due(address(0), now));
+        assert!(!rejections.is_due(address(0), now + SILENCE / 2));
+        assert!(rejections.is_due(address(0), now + SILENCE));
+
+        let logged = (1..1000).filter(|number| rejections.is_due(address(*number), now + SILENCE));
+        assert_eq!(logged.count(), ADDRESSES_MAX - 1);
+        assert!(rejections.is_due(address(999), now + 2 * SILENCE), "the other addresses have expired");
     }
 }

@@ -5,7 +5,6 @@ mod authority;
 mod grpc_metrics;
 mod listener;
 mod memory;
-mod rejection_log;
 mod request_filter;
 
 pub use listener::{ListenError, Listener};

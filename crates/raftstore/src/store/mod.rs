@@ -19,7 +19,6 @@ mod compression_gain;
 mod defragment;
 mod disk_space;
 mod open;
-mod pacer;
 mod read;
 mod scan;
 mod scrub;

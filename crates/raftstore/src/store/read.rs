@@ -1,8 +1,9 @@
 //! Range reads and hashes. Keys and versions are selected while the state is locked; values are read afterwards.
 
-use super::pacer::Pacer;
 use super::shared::Shared;
 use super::{HashKv, ReadError, Store};
+use crate::counters::Counters;
+use crate::executor;
 use crate::key_index::{ChangeId, Checkpoint, Damaged, LeaseRecord, Record, SizedChange, Span};
 use crate::records::{Records, missing_record, mix};
 use crate::state_machine::{ReadTxn, Selection, State, select, select_chunk, select_read_txn};
@@ -10,6 +11,8 @@ use bytes::Bytes;
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, TxnRequest, TxnResponse};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Number of attempts before a range read pins the revisions that it needs.
 const TRIES: usize = 3;
@@ -23,6 +26,9 @@ const LARGE_BYTES: u64 = 4 << 20;
 const AT_ONCE: usize = 256;
 /// Approximate number of bytes read at once when all records are read.
 const BYTES_AT_ONCE: usize = 1 << 20;
+
+/// Longest rest, so that a slow disk or client does not delay the work twice.
+const REST_MAX: Duration = Duration::from_millis(10);
 
 impl Store {
     /// Serves a range request from the applied state. The header has only the revision. Blocks when values are on disk.
@@ -272,4 +278,35 @@ pub(super) fn visible<T: Ord>(
 fn fold(sum: u128) -> u32 {
     let folded = (sum >> 64) as u64 ^ sum as u64;
     (folded >> 32) as u32 ^ folded as u32
+}
+
+/// Paces work that passes over all records: snapshots, hashes and defragmentations. It competes with requests for CPU
+/// time and with the log's syncs for the disk, so it gets about half of the time while entries are being applied.
+///
+/// The pace of one pass.
+struct Pacer<'a> {
+    counters: &'a Counters,
+    /// Number of applied entries at the end of the last step.
+    applied: u64,
+    step_began: Instant,
+}
+
+impl Pacer<'_> {
+    /// Begins the first step.
+    fn begin(counters: &Counters) -> Pacer<'_> {
+        let applied = counters.applied_entries.load(Ordering::Relaxed);
+        Pacer { counters, applied, step_began: Instant::now() }
+    }
+
+    /// Ends a step. If entries were applied meanwhile, blocks for as long as the step took. No lock on the state may
+    /// be held.
+    fn rest(&mut self) {
+        let applied = self.counters.applied_entries.load(Ordering::Relaxed);
+        if applied != self.applied && !executor::is_simulated() {
+            std::thread::sleep(self.step_began.elapsed().min(REST_MAX));
+        }
+
+        self.applied = applied;
+        self.step_began = Instant::now();
+    }
 }

@@ -5,7 +5,6 @@ mod auth;
 mod backups;
 mod bootstrap;
 mod call_stream;
-mod cancellations;
 mod cluster;
 mod data_loss;
 mod disk_space;

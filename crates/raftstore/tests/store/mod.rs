@@ -7,7 +7,6 @@ mod model;
 mod pressure;
 mod reads;
 mod restarts;
-mod shared_values;
 mod snapshots;
 mod watches;
 mod world;

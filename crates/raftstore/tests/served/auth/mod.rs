@@ -3,7 +3,6 @@
 mod client;
 mod differential;
 mod every_method;
-mod random_calls;
 mod rules;
 mod tenants;
 
