@@ -8,14 +8,18 @@
 use crate::Fallible;
 use crate::files::{self, Files};
 use crate::host::{GATEWAY, Host};
-use crate::kubeadm_config::kubeadm_config;
 use crate::progress::step;
 use futures_util::future::join_all;
-use pintle_meta::KubernetesVersion;
+use pintle_meta::value::to_pretty_json;
+use pintle_meta::{KubernetesVersion, Value};
+use pintle_schema::yaml;
 use pintle_tests::{Implementation, manual};
 
 /// The containers that Pintle replaces.
 pub(crate) const TIERS: [&str; 2] = ["kube-apiserver", "etcd"];
+
+const OF_USERS: &str = include_str!("../../deploy/kubeadm/config.yaml");
+const OF_NODES: &str = include_str!("manifests/kubeadm.yaml");
 
 /// With these variables, `pintle ctl` reaches the member on its node.
 pub(crate) const CTL_VARIABLES: &str = "export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 \
@@ -253,4 +257,35 @@ async fn kill_both_tiers(node: &Host) {
 fn command_of_manual(start: &str) -> String {
     let commands = manual::commands("install/kubeadm.md", "Create a cluster");
     commands.into_iter().find(|command| command.starts_with(start)).expect(start)
+}
+
+/// Configuration for `kubeadm init`: the settings that users get, added to those that the nodes need.
+///
+/// The file for a version of Kubernetes, such as `v1.34.3`, and this number of storage members.
+fn kubeadm_config(version: &str, members: usize) -> String {
+    let of_users = documents(&manual::replace(OF_USERS, &client_urls(3), &client_urls(members)));
+
+    let mut merged = Vec::new();
+    for mut document in documents(OF_NODES) {
+        let kind = document.text_at(&["kind"]).to_owned();
+        if let Some(settings) = of_users.iter().find(|settings| settings.text_at(&["kind"]) == kind) {
+            for (field, value) in settings.as_map().unwrap().iter() {
+                *document.entry_at(&[field]).unwrap() = value.clone();
+            }
+        }
+        if kind == "ClusterConfiguration" {
+            *document.entry_at(&["kubernetesVersion"]).unwrap() = version.into();
+        }
+        merged.push(String::from_utf8(to_pretty_json(&document)).unwrap());
+    }
+    merged.join("\n---\n")
+}
+
+fn documents(text: &str) -> Vec<Value> {
+    text.split("---\n").map(|document| yaml::parse(document.as_bytes()).unwrap().value).collect()
+}
+
+fn client_urls(members: usize) -> String {
+    let urls: Vec<_> = (1..=members).map(|number| format!("https://10.0.0.{number}:2379")).collect();
+    urls.join(",")
 }

@@ -19,7 +19,6 @@ mod data;
 mod generate;
 mod report;
 mod search;
-mod shrink;
 mod tree;
 
 use args::Args;

@@ -1,12 +1,12 @@
 //! Runs cases on several connections at once, and keeps the smallest one for each cause of a difference.
 
-use crate::Fallible;
-use crate::case::Case;
+use crate::case::{Case, NAME};
 use crate::compare::{Difference, Effort, Pair, Servers};
-use crate::shrink::shrink;
+use crate::{Fallible, tree};
 use futures_util::future::try_join_all;
 use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
+use pintle_meta::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -227,4 +227,52 @@ fn progress(length: u64, unit: &str) -> ProgressBar {
     let bar = ProgressBar::new(length).with_style(style);
     bar.enable_steady_tick(Duration::from_secs(1));
     bar
+}
+
+/// Removes all requests and values from a case that its difference does not need.
+///
+/// Smallest case for which `still_differs` holds: no single request or value can be removed from it.
+pub(crate) async fn shrink(mut case: Case, mut still_differs: impl AsyncFnMut(&Case) -> bool) -> Case {
+    loop {
+        let size = case.size();
+        remove_steps(&mut case, &mut still_differs).await;
+        for index in (0..case.steps.len()).rev() {
+            remove_values(&mut case, index, &mut still_differs).await;
+        }
+        if case.size() == size {
+            return case;
+        }
+    }
+}
+
+/// The last step is the one that differs, so it stays.
+async fn remove_steps(case: &mut Case, still_differs: &mut impl AsyncFnMut(&Case) -> bool) {
+    for index in (0..case.steps.len() - 1).rev() {
+        let mut smaller = case.clone();
+        smaller.steps.remove(index);
+        if still_differs(&smaller).await {
+            *case = smaller;
+        }
+    }
+}
+
+async fn remove_values(case: &mut Case, index: usize, still_differs: &mut impl AsyncFnMut(&Case) -> bool) {
+    let mut last_removed: Option<tree::Path> = None;
+    for path in tree::paths(&case.steps[index].body) {
+        if last_removed.as_ref().is_some_and(|removed| path.starts_with(removed)) {
+            continue;
+        }
+
+        let mut smaller = case.clone();
+        let removed = tree::remove(&mut smaller.steps[index].body, &path);
+        if removed.is_some_and(|value| !isolates_case(&value)) && still_differs(&smaller).await {
+            *case = smaller;
+            last_removed = Some(path);
+        }
+    }
+}
+
+/// Names and selectors with the name of the case keep it apart from those that run at the same time.
+fn isolates_case(value: &Value) -> bool {
+    tree::json(value).contains(NAME)
 }

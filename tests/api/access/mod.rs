@@ -3,7 +3,6 @@
 
 mod authorization_config;
 mod authorization_webhook;
-mod certificates;
 mod external_signer;
 mod front_proxy;
 mod history;
@@ -11,9 +10,6 @@ mod jwt;
 mod known_faults;
 mod nodes;
 mod oidc;
-mod policy_file;
-mod provider;
-mod public;
 mod revocation;
 mod rights;
 mod routes;

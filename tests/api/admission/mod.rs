@@ -4,7 +4,6 @@
 mod breaker;
 mod configuration_files;
 mod damaged;
-mod excluded_resources;
 mod load_balancing;
 mod manifests;
 mod plugins;

@@ -1,10 +1,12 @@
 //! Mutating and validating webhooks that respond.
 
 use super::{Backend, allow, configure, dead_webhook, deployment, patch, respond, start};
-use crate::fixtures::{ADMISSION, CONFIG_MAPS, DEPLOYMENTS, PODS, named, plain_pod};
+use crate::fixtures::{ADMISSION, CONFIG_MAPS, DEPLOYMENTS, PODS, named, plain_pod, webhook_configuration};
 use pintle_meta::Value;
 use pintle_tests::{Cluster, Directory, Planned, member};
 use serde_json::{Value as Json, json};
+
+const REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 
 fn containers(pod: &Value) -> Vec<&str> {
     pod.items_at(&["spec", "containers"]).iter().map(|container| container.text_at(&["name"])).collect()
@@ -208,4 +210,45 @@ async fn list_that_a_patch_empties_gets_no_default() {
     assert!(message.contains("spec.behavior.scaleDown.policies: Required value"), "{message}");
 
     assert_eq!(next.requests()[0]["object"]["spec"]["behavior"]["scaleDown"].get("policies"), None);
+}
+
+const WARNING: &str = "webhooks[0].rules[1]: selfsubjectreviews.authentication.k8s.io is excluded from \
+                       admission webhooks; this rule will have no effect";
+
+fn deny(review: &str) -> String {
+    respond(review, |_| json!({"allowed": false, "status": {"code": 403}}))
+}
+
+fn rule(group: &str, resource: &str) -> Json {
+    json!({"apiGroups": [group], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": [resource]})
+}
+
+/// `ExcludeAdmissionWebhookVirtualResources`: reviews pass no webhook.
+#[tokio::test]
+async fn with_the_gate_reviews_skip_webhooks_and_rules_for_them_get_a_warning() {
+    let backend = Backend::start(Planned::Computed(deny)).await;
+    let rules =
+        json!({"rules": [rule("", "configmaps"), rule("authentication.k8s.io", "selfsubjectreviews")]});
+    let configuration = webhook_configuration("reviews", backend.webhook("", &rules));
+    let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
+
+    for (is_excluded, status) in [(true, 201), (false, 403)] {
+        let gate = format!("--feature-gates=ExcludeAdmissionWebhookVirtualResources={is_excluded}");
+        let mut cluster = start(&["--emulated-version=1.37", gate.as_str()]).await;
+
+        for phase in ["mutating", "validating"] {
+            let path = format!("{ADMISSION}/{phase}webhookconfigurations");
+            let created = cluster.send("POST", &path, &configuration).await;
+            assert_eq!(created.status, 201, "{}", created.text());
+            assert_eq!(created.header("warning").contains(WARNING), is_excluded, "{phase}");
+
+            assert_eq!(cluster.status("POST", REVIEWS, &review).await, status, "{phase}");
+            assert_eq!(cluster.status("POST", CONFIG_MAPS, &named("denied")).await, 403, "{phase}");
+            cluster.ok("DELETE", &format!("{path}/reviews"), "").await;
+        }
+
+        if is_excluded {
+            cluster.server.until_logged("names resources that are excluded from admission webhooks", 2).await;
+        }
+    }
 }

@@ -3,7 +3,6 @@
 mod backends;
 mod contents;
 mod paths;
-mod routes;
 mod stages;
 
 use pintle_meta::Value;

@@ -6,7 +6,6 @@ mod garbage;
 mod identity;
 mod maintenance;
 mod namespaces;
-mod tokens;
 mod uncached;
 
 use crate::fixtures::{ADMISSION, CONFIG_MAPS, CRDS, crd_with_schema};

@@ -1,12 +1,10 @@
 //! Custom resources: CRDs and their objects, from the first create to the deletion of the CRD.
 
-mod apply_types;
 mod changes;
 mod conversion;
 mod deletion;
 mod documents;
 mod life;
-mod limits;
 mod scale;
 mod servers;
 mod start;

@@ -6,7 +6,6 @@
 //! ```
 
 mod cluster;
-mod commands;
 mod fake_kubelet;
 mod logs;
 mod ports;

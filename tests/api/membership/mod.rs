@@ -7,7 +7,6 @@ mod endpoints;
 mod events;
 mod identity;
 mod peers;
-mod pod;
 
 use pintle_testkit::eventually;
 

@@ -2,7 +2,6 @@
 //! it set, after a create, an apply, an update, a status update and an apply with fewer fields.
 
 mod applies;
-mod status;
 mod versions;
 mod writes;
 

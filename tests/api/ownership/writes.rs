@@ -1,18 +1,21 @@
 //! Writes to one object, each by another field manager.
 
-use super::status;
 use crate::fixtures::Example;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Str, Value};
+use pintle_meta::{Map, Str, Value};
 use pintle_samples::ownership::{owned_but_absent, owns, set_but_not_owned};
 use pintle_schema::Resource;
 use pintle_schema::managed_fields::{FieldSet, PathElement};
 use pintle_schema::resource::Version;
+use pintle_schema::types::{ListMarker, Special, Struct, Type};
 use pintle_tests::{Connection, request};
 
 /// Headers of apply requests.
 const APPLY: [(&str, &str); 1] = [("content-type", "application/apply-patch+yaml")];
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
+
+/// Maximum depth of a generated status.
+const DEPTH: usize = 3;
 
 pub(crate) struct WriteSequence<'a> {
     connection: &'a mut Connection,
@@ -119,8 +122,7 @@ impl<'a> WriteSequence<'a> {
     async fn write_status(&mut self) -> Option<Value> {
         let mut object = self.get().await?;
         let before = object.get("status").cloned();
-        *object.entry_at(&["status"])? =
-            status::sample_status(&self.version.kind.kind, &self.version.schema)?;
+        *object.entry_at(&["status"])? = sample_status(&self.version.kind.kind, &self.version.schema)?;
 
         let path = format!("{}/status", self.path);
         let written = self.send("PUT", &path, "statuser", &JSON, &object).await?;
@@ -211,4 +213,82 @@ fn changed(before: Option<&Value>, after: &Value) -> Value {
     let is_new = |name: &str, value: &Value| before.and_then(|before| before.get(name)) != Some(value);
     let members = map.iter().filter(|(name, value)| is_new(name, value));
     Value::Map(members.map(|(name, value)| (name.clone(), value.clone())).collect())
+}
+
+/// Valid status of each kind whose validation checks more than types.
+const VALID_STATUSES: &[(&str, &str)] = &[
+    ("CertificateSigningRequest", r#"{"conditions":[{"type":"Failed","status":"True","reason":"Set"}]}"#),
+    ("Job", r#"{"active":3,"ready":2,"startTime":"2026-01-02T03:04:05Z"}"#),
+    (
+        "Node",
+        r#"{"phase":"Running","addresses":[{"type":"Hostname","address":"n"}],"capacity":{"cpu":"5"},"volumesInUse":["v"]}"#,
+    ),
+    (
+        "PersistentVolumeClaim",
+        r#"{"phase":"Bound","capacity":{"storage":"5"},"conditions":[{"type":"Resizing","status":"True"}]}"#,
+    ),
+    (
+        "Pod",
+        r#"{"phase":"Running","message":"Set","podIP":"10.1.2.3","podIPs":[{"ip":"10.1.2.3"}],"conditions":[{"type":"Ready","status":"True"}]}"#,
+    ),
+    (
+        "ResourceClaim",
+        r#"{"allocation":{"nodeSelector":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"a","operator":"Exists"}]}]}}}"#,
+    ),
+    ("ResourceQuota", r#"{"hard":{"pods":"5"},"used":{"pods":"3"}}"#),
+];
+
+/// Generates a status for any kind: a value in each simple member, or a fixed status where validation needs
+/// more.
+///
+/// Status of the type that `schema` has for it; `None` when it has none.
+fn sample_status(kind: &str, schema: &Struct) -> Option<Value> {
+    if let Some((_, status)) = VALID_STATUSES.iter().find(|(known, _)| *known == kind) {
+        return Some(parse(status.as_bytes()).unwrap());
+    }
+    let (_, field) = schema.field("status")?;
+    Some(sample_value(&field.ty, DEPTH)).filter(|status| !status.is_empty())
+}
+
+fn sample_value(ty: &Type, depth: usize) -> Value {
+    match ty {
+        Type::Bool => Value::Bool(true),
+        Type::Int(_) => Value::Int(3),
+        Type::Float => Value::Float(1.5),
+        Type::String => Value::from("Set"),
+        Type::Bytes => Value::from("c2V0"),
+        Type::Special(Special::Time) => Value::from("2026-01-02T03:04:05Z"),
+        Type::Special(Special::MicroTime) => Value::from("2026-01-02T03:04:05.000006Z"),
+        Type::Special(Special::Quantity) => Value::from("5"),
+        Type::Special(Special::IntOrString) => Value::Int(3),
+        Type::Special(_) => Value::Null,
+        Type::Map(map) => match sample_value(&map.value, depth.saturating_sub(1)) {
+            value if value.is_empty() => Value::Null,
+            value => Value::from([("set", value)]),
+        },
+        Type::List(list) if depth > 0 || matches!(list.list_marker, ListMarker::Set) => {
+            match sample_value(&list.item, depth.saturating_sub(1)) {
+                item if item.is_empty() => Value::Null,
+                item => [item].into_iter().collect(),
+            }
+        }
+        Type::Struct(ty) if depth > 0 => Value::Map(members(ty, depth - 1)),
+        Type::List(_) | Type::Struct(_) => Value::Null,
+    }
+}
+
+fn members(ty: &Struct, depth: usize) -> Map {
+    let mut map = Map::new();
+    for field in ty.fields() {
+        let value = match field.allowed.iter().find(|word| !word.is_empty()) {
+            Some(word) if matches!(field.ty, Type::String) => Value::from(word.clone()),
+            // `status` of a condition.
+            _ if field.name == "status" && matches!(field.ty, Type::String) => Value::from("True"),
+            _ => sample_value(&field.ty, depth),
+        };
+        if !value.is_empty() {
+            map.insert(field.name.clone(), value);
+        }
+    }
+    map
 }

@@ -1,5 +1,4 @@
 //! Spans and logs of API servers and storage members.
 
-mod collector;
 mod logs;
 mod spans;

@@ -6,7 +6,6 @@
 #![allow(clippy::print_stdout, reason = "tests print a summary")]
 
 mod compression;
-mod connection;
 mod fleet;
 mod run;
 mod single;

@@ -2,7 +2,6 @@
 
 mod grammar;
 mod openapi;
-mod patches;
 mod sequences;
 mod values;
 

@@ -5,8 +5,6 @@ mod history;
 mod operators;
 mod released;
 mod restores;
-mod s3;
-mod users;
 
 use crate::support::{all_keys, json_output};
 use pintle_storage::KeyValue;

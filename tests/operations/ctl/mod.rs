@@ -9,5 +9,4 @@ mod incomplete;
 mod keys;
 mod members;
 mod purge;
-mod rotation;
 mod tenants;

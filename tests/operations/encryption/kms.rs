@@ -2,8 +2,8 @@
 
 use super::{ConfigFile, SECRETS, UNSAFE, encryption, kms_provider, object, rows, start_unready};
 use crate::support::CONFIG_MAPS;
-use pintle_testkit::kms_plugin::KmsPlugin;
-use pintle_tests::{Apiserver, Cluster, Directory};
+use pintle_testkit::kms_plugin::{KmsPlugin, UNAVAILABLE};
+use pintle_tests::{Apiserver, Cluster, Directory, member};
 
 // The plugin must respond while the test's thread waits for the start of a server.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -88,4 +88,25 @@ async fn rewrite_succeeds_only_with_the_key_id_that_the_plugin_reports() {
     let rewrite = encryption(&api.server, "rewrite").await;
     assert!(rewrite.stderr.contains("other API servers may write with the old one"), "{rewrite:?}");
     assert_eq!(rows(&rewrite.assert_success()), ["secrets kms plugin/sha256:d4735e3a265e current 1"]);
+}
+
+// The plugin must respond while the test's thread waits for the start of a server.
+/// The unsafe delete in an outage that the Status of a KMS plugin does not show.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn unsafe_delete_keeps_an_intact_object_while_decrypt_fails() {
+    let directory = Directory::new();
+    let (plan, _storage) = member::start_single(&directory).await;
+    let servers = format!("--etcd-servers={}", plan.clients[0]);
+    let socket = directory.path().join("kms.sock");
+    let config = ConfigFile::new(directory.path().join("keys.yaml"), &[&kms_provider(&socket, "1m")]);
+    let plugin = KmsPlugin::start(&socket);
+    plugin.state().decrypt_failure = Some(("1", UNAVAILABLE));
+
+    let mut writer = Cluster::start_with(&[&servers, &config.flag()]).await;
+    let mut other = Cluster::start_with(&[&servers, &config.flag()]).await;
+    writer.ok("POST", SECRETS, &object("a")).await;
+
+    let message = other.error(500, "DELETE", &format!("{SECRETS}/a"), UNSAFE).await;
+    assert!(message.contains("code = Unavailable"), "{message}");
+    assert_eq!(writer.names(SECRETS).await, ["a"]);
 }

@@ -1,6 +1,5 @@
 //! Encryption at rest. Starts are expensive, so each scenario is one test with several checks.
 
-mod deletion;
 mod files;
 mod kms;
 mod kube_apiserver;

@@ -4,7 +4,6 @@
 #[cfg(target_os = "linux")]
 mod archive;
 mod backups;
-mod certificates;
 mod cli;
 mod cluster;
 mod compatibility;

@@ -1,14 +1,19 @@
-//! Flags and environment variables of etcd.
+//! Flags and environment variables of etcd, also those for automatic compaction.
 
-use crate::support::{json_output, run, start_members};
+use crate::support::{json_output, put, run, start_members};
+use pintle_storage::{Error, KeyRange, RangeRequest, Revision, Storage};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, start_single};
 use pintle_tests::{Directory, issue, pintle};
 use serde_json::json;
 use std::process::Command;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+/// Time limit for the compaction of history that is older than a second.
+const COMPACTED_MAX: Duration = Duration::from_secs(60);
 
 /// Without the variables that `member add` prints, the new member would start its own cluster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -188,4 +193,29 @@ async fn status_has_a_quota_by_default() {
     let endpoints = json_output(plan.ctl("endpoint status -w json").await);
     let status = &endpoints[0]["Status"];
     assert!(status["dbSizeQuota"].as_u64() > status["dbSize"].as_u64(), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn history_older_than_the_retention_is_compacted() {
+    let directory = Directory::new();
+    let plan = Plan::new(1, "compaction");
+    let _member = plan.start_with(0, &directory.path().join("data"), &["--auto-compaction-retention=1s"]);
+    plan.healthy().await;
+
+    let storage = plan.storage();
+    let mut last = Revision::new(0);
+    for number in 0..10_u8 {
+        last = storage.txn(put("key", vec![number])).await.unwrap().revision;
+    }
+
+    let mut request = RangeRequest::new(KeyRange::all());
+    request.revision = Some(Revision::new(last.get() - 1));
+    eventually!(
+        within = COMPACTED_MAX,
+        matches!(storage.range(request.clone()).await, Err(Error::Compacted { .. }))
+    )
+    .await;
+
+    request.revision = None;
+    assert_eq!(storage.range(request).await.unwrap().kvs.len(), 1, "the last revision stays");
 }

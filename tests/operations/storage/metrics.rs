@@ -1,4 +1,4 @@
-//! Metrics of members, with the names and labels that etcd's alerts and dashboards read.
+//! Metrics of members, with the names and labels that etcd's alerts and dashboards read, and `--enable-pprof`.
 
 use crate::support::{get, put, start_members};
 use pintle_storage::{KeyRange, Storage, WatchRequest};
@@ -178,4 +178,22 @@ async fn unknown_paths_create_no_series() {
     }
 
     assert_eq!(scrape(url).await.len(), before);
+}
+
+#[tokio::test]
+async fn profiles_are_served_only_with_the_flag() {
+    let directory = Directory::new();
+    let (plan, member) = start_single(&directory).await;
+    let url = &plan.clients[0];
+    assert_eq!(get(url, "/debug/pprof/").await.status, 404);
+    member.stop().await;
+
+    let flags = ["--initial-cluster", &plan.initial_cluster(), "--enable-pprof"];
+    let _member = plan.start_with(0, &directory.path().join("first"), &flags);
+    plan.healthy().await;
+
+    assert_eq!(get(url, "/debug/pprof/").await.status, 200);
+    let profile = get(url, "/debug/pprof/profile?seconds=1").await;
+    assert_eq!(profile.status, 200);
+    assert!(profile.body.starts_with(b"\x1f\x8b"));
 }

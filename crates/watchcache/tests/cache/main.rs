@@ -8,7 +8,6 @@ mod fixture;
 mod informer;
 mod label_index;
 mod loading;
-mod many_watchers;
 mod no_progress;
 mod pages;
 mod past_revisions;

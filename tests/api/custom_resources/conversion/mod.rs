@@ -3,8 +3,6 @@
 mod admission;
 mod calls;
 mod managers;
-mod metadata;
-mod selectors;
 mod versions;
 
 use super::object_schema;

@@ -2,8 +2,6 @@
 //! this machine that run in a directory.
 
 mod frames;
-mod ports;
-mod request;
 mod run;
 mod serve;
 mod spdy;

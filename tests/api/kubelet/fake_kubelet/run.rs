@@ -1,7 +1,7 @@
 //! Commands in a container: a process in the container's directory, or a command that the fake kubelet
 //! implements.
 
-use super::request::KubeletRequest;
+use super::serve::KubeletRequest;
 use serde_json::json;
 use std::path::Path;
 use std::process::Stdio;

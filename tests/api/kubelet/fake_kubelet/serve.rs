@@ -1,12 +1,11 @@
 //! Server of the fake kubelet: TLS that requires a certificate of the cluster's CA, HTTP/1.1, and upgrades to
 //! streams.
 
-use super::request::KubeletRequest;
-use super::{ports, spdy, websocket};
+use super::{spdy, websocket};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
-use http::{Request, Response};
+use http::{Request, Response, Uri};
 use http_body::Frame;
 use http_body_util::StreamBody;
 use hyper::body::Incoming;
@@ -173,12 +172,12 @@ fn respond(
         let client = TokioIo::new(client.await.unwrap());
         let forwards = target.operation() == "portForward";
         match (forwards, is_websocket) {
-            (true, false) => ports::forward(client).await,
+            (true, false) => spdy::forward_ports(client).await,
             (false, false) => spdy::session(client, target, directory).await,
             (_, true) => {
                 let client = WebSocketStream::from_raw_socket(client, Role::Server, None).await;
                 if forwards {
-                    websocket::unpacked(client, ports::forward).await;
+                    websocket::unpacked(client, spdy::forward_ports).await;
                 } else {
                     websocket::session(client, target, directory).await;
                 }
@@ -230,4 +229,57 @@ fn text(code: u16, text: &str) -> Response<Body> {
     let mut response = Response::new(StreamBody::new(stream::iter(frames).boxed()));
     *response.status_mut() = code.try_into().unwrap();
     response
+}
+
+/// Segments of the path, and query parameters.
+#[derive(Clone, Debug)]
+pub(crate) struct KubeletRequest {
+    path: Vec<String>,
+    query: Vec<(String, String)>,
+}
+
+impl KubeletRequest {
+    pub(crate) fn read(uri: &Uri) -> KubeletRequest {
+        let path = uri.path().split('/').skip(1).map(str::to_owned).collect();
+        let pairs = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
+        let query = pairs.map(|pair| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            (decoded(name), decoded(value))
+        });
+        KubeletRequest { path, query: query.collect() }
+    }
+
+    /// Operation, such as `exec`.
+    pub(crate) fn operation(&self) -> &str {
+        &self.path[0]
+    }
+
+    /// Container name; "" when the path has none.
+    pub(crate) fn container(&self) -> &str {
+        self.path.get(3).map_or("", String::as_str)
+    }
+
+    pub(crate) fn all(&self, name: &str) -> Vec<String> {
+        self.query.iter().filter(|(key, _)| key == name).map(|(_, value)| value.clone()).collect()
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        !self.all(name).is_empty()
+    }
+}
+
+fn decoded(text: &str) -> String {
+    let mut bytes = text.bytes();
+    let mut decoded_bytes = Vec::new();
+    while let Some(byte) = bytes.next() {
+        decoded_bytes.push(match byte {
+            b'+' => b' ',
+            b'%' => {
+                let digits = [bytes.next().unwrap(), bytes.next().unwrap()];
+                u8::from_str_radix(std::str::from_utf8(&digits).unwrap(), 16).unwrap()
+            }
+            other => other,
+        });
+    }
+    String::from_utf8(decoded_bytes).unwrap()
 }

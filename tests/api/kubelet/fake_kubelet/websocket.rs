@@ -1,8 +1,8 @@
 //! exec, attach and port forwarding over WebSockets, for kubelets that support them: channels in messages, or
 //! SPDY inside.
 
-use super::request::KubeletRequest;
 use super::run::{Input, Output, run};
+use super::serve::KubeletRequest;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use std::path::PathBuf;
