@@ -3,18 +3,18 @@
 mod columns;
 mod discovery;
 mod edited;
-mod lifecycle;
 mod registry;
 
 use super::input::{self, Line};
-use super::is_stable;
 use super::merged::Merged;
 use super::openapi::Published;
 use super::releases::Release;
 use super::types::ApiPackage;
+use super::{group_version, is_stable};
 use crate::Outcome;
 use crate::failure::Failure;
-use crate::go::{Checkout, tokens};
+use crate::go::tokens::{elements, member};
+use crate::go::{Checkout, Declaration, Token, tokens};
 use columns::Printers;
 use discovery::group_word;
 pub(super) use discovery::{Discovery, Resource, Version, discover};
@@ -25,11 +25,15 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::mem;
 use std::path::Path;
+use std::rc::Rc;
 
 /// Field labels of a stored resource that has no others.
 const DEFAULT_FIELDS: &str = "metadata.name,metadata.namespace";
 /// Package with the lists of API versions that are on by default.
 const CONTROL_PLANE: &str = "k8s.io/kubernetes/pkg/controlplane";
+
+/// File with most of the methods. A few are written by hand, in other files.
+const GENERATED: &str = "zz_generated.prerelease-lifecycle.go";
 
 /// Generates the table, with the resources and API versions of all releases. The error lists all that the edited input
 /// lacks, or has too much.
@@ -306,7 +310,7 @@ impl<'a> Writer<'a> {
             packages.find(|package| package.group == resource.group && package.version == version.name);
 
         let mut words = match package {
-            Some(package) => lifecycle::words(self.checkout, package, &resource.kind)?,
+            Some(package) => lifecycle_words(self.checkout, package, &resource.kind)?,
             None => Vec::new(),
         };
         if let Some(line) = edited {
@@ -317,5 +321,64 @@ impl<'a> Writer<'a> {
             let _ = writeln!(self.text, "    lifecycle {}", words.join(" "));
         }
         Ok(())
+    }
+}
+
+/// Methods that return a release, each with its word in the table.
+const RELEASES: [(&str, &str); 3] = [
+    ("APILifecycleIntroduced", "introduced"),
+    ("APILifecycleDeprecated", "deprecated"),
+    ("APILifecycleRemoved", "removed"),
+];
+const REPLACEMENT: &str = "APILifecycleReplacement";
+
+/// Releases that introduce, deprecate and remove a version of a kind, from its methods `APILifecycle...`.
+///
+/// Words of the line `lifecycle` of a kind of the package; none if it has no such methods.
+fn lifecycle_words(checkout: &Checkout, package: &ApiPackage, kind: &str) -> Result<Vec<String>, Failure> {
+    let generated = checkout.generated_file(&package.path, GENERATED)?;
+    let written = checkout.package(&package.path)?;
+    let method = |name: &str| {
+        let mut all = generated.iter().chain(written.declarations.iter().map(Rc::as_ref));
+        all.find(|method| method.name == name && method.receiver.as_deref() == Some(kind))
+    };
+
+    let mut words = Vec::new();
+    for (name, word) in RELEASES {
+        if let Some(method) = method(name) {
+            words.push(format!("{word}={}", release(method)?));
+        }
+    }
+    if let Some(method) = method(REPLACEMENT) {
+        words.push(format!("replacement={}", replacement(method)?));
+    }
+    Ok(words)
+}
+
+/// Tokens after the `return` of a method.
+fn result(method: &Declaration) -> &[Token] {
+    let at = method.tokens.iter().position(|token| token.is("return"));
+    at.map_or(&[], |at| &method.tokens[at + 1..])
+}
+
+fn release(method: &Declaration) -> Result<String, Failure> {
+    match result(method) {
+        [major, comma, minor, ..] if major.is("1") && comma.is(",") && minor.text.parse::<u8>().is_ok() => {
+            Ok(format!("1.{}", minor.text))
+        }
+        _ => Err(method.error("expected `return 1, MINOR`")),
+    }
+}
+
+fn replacement(method: &Declaration) -> Result<String, Failure> {
+    let members = elements(result(method)).unwrap_or_default();
+    let text = |key: &str| member(&members, key)?.first()?.string();
+
+    match (text("Group"), text("Version"), text("Kind")) {
+        (Some(group), Some(version), Some(kind)) => Ok(format!("{}/{kind}", group_version(&group, &version))),
+        _ => {
+            Err(method
+                .error("expected `return schema.GroupVersionKind{Group: ..., Version: ..., Kind: ...}`"))
+        }
     }
 }
