@@ -11,7 +11,6 @@
 //! of all of them.
 #![cfg_attr(test, allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests use `json!`"))]
 
-mod access_check;
 mod attributes;
 mod configuration_file;
 mod dynamic;
@@ -23,26 +22,23 @@ mod plugin_chains;
 mod plugin_registry;
 mod plugins;
 mod quota;
-mod request;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
 
-pub use access_check::AccessCheck;
-pub use attributes::{Attributes, Operation};
+pub use attributes::{AdmissionRequest, Attributes, Operation, OperationOptions};
 pub use configuration_file::AdmissionConfigError;
 pub use dynamic::{
     CompileError, ManifestError, ManifestLoad, ManifestNames, WebhookState, compile_errors, type_warnings,
     webhook_type,
 };
-pub use lister::{Call, CallResult, Finding, Lister};
+pub use lister::{AccessCheck, Call, CallResult, Finding, Lister};
 pub use lister_snapshot::WatchedResource;
 pub use metrics::AdmissionPhase;
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
 pub use quota::{CountLimits, EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
-pub use request::{AdmissionRequest, OperationOptions};
 
 use configuration_file::ConfigurationFile;
 use dynamic::{DynamicAdmission, Reinvocation};

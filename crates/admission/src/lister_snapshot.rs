@@ -3,8 +3,8 @@
 //! again. So no request is rejected because of stale objects, and accepted requests don't pay for consistent
 //! reads. The plugins also run again after an authorization check or a call that one of them needs.
 
-use super::access_check::AccessChecks;
 use super::{AccessCheck, AdmissionRequest, Call, CallResult, Finding, Lister, Rejection, Retry};
+use crate::lister::AccessChecks;
 use futures_util::FutureExt;
 use pintle_auth::{Authorization, Evaluation};
 use pintle_meta::{GroupVersionKind, Status, Value};

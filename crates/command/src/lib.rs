@@ -13,5 +13,3 @@ pub mod pki;
 pub mod runtime;
 pub mod signals;
 pub mod terminal;
-
-mod watchdog;

@@ -1,4 +1,4 @@
-//! What the stages of a request know and its audit events contain: the object in its body, and the
+//! What the stages of a request know and its audit events contain: annotations, the object in its body, and the
 //! impersonated user.
 
 use bytes::Bytes;
@@ -7,6 +7,7 @@ use pintle_identity::User;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, ObjectMut, Str, Value};
 use pintle_schema::yaml;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Audited request. Its stages record here what they know. They may do so at any time, even while an event is
 /// encoded.
@@ -151,6 +152,50 @@ pub fn remove_managed_fields(document: &mut Value) {
     }
 }
 
+/// Annotations that the stages of a request add to its audit events. Shared by the stages.
+#[derive(Debug, Default)]
+pub struct AuditAnnotations {
+    is_enabled: AtomicBool,
+    /// Sorted by key.
+    entries: Mutex<Vec<(String, String)>>,
+}
+
+impl AuditAnnotations {
+    /// Annotations of a request that may be audited. The default ignores all.
+    pub fn enabled() -> AuditAnnotations {
+        AuditAnnotations { is_enabled: AtomicBool::new(true), entries: Mutex::default() }
+    }
+
+    /// Ignores further annotations, because the request is not audited.
+    pub fn disable(&self) {
+        self.is_enabled.store(false, Ordering::Relaxed);
+    }
+
+    /// Adds an annotation. The first value of a key is kept. `value` is only called if the request is
+    /// audited.
+    pub fn add<V: Into<String>>(&self, key: &str, value: impl FnOnce() -> V) {
+        if !self.is_enabled.load(Ordering::Relaxed) {
+            return;
+        }
+
+        let mut entries = self.entries.lock();
+        match entries.binary_search_by(|(present, _)| present.as_str().cmp(key)) {
+            Ok(_) => tracing::debug!(key, "audit annotation exists already; keeping its first value"),
+            Err(at) => entries.insert(at, (key.to_owned(), value().into())),
+        }
+    }
+
+    /// Calls `read` with all annotations, sorted by key.
+    pub fn read<T>(&self, read: impl FnOnce(&[(String, String)]) -> T) -> T {
+        read(&self.entries.lock())
+    }
+
+    /// All annotations, sorted by key.
+    pub fn all(&self) -> Vec<(String, String)> {
+        self.read(<[_]>::to_vec)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -205,5 +250,20 @@ mod tests {
         assert_eq!((&*identity.name, &*identity.namespace, &*identity.uid), ("a", "b", "c"));
         assert_eq!(identity.resource_version, "7");
         assert!(content.request_object.is_none());
+    }
+
+    #[test]
+    fn first_value_of_an_annotation_is_kept() {
+        let annotations = AuditAnnotations::enabled();
+        annotations.add("b", || "1");
+        annotations.add("b", || "2");
+        annotations.add("a", || "3");
+
+        let pair = |key: &str, value: &str| (key.to_owned(), value.to_owned());
+        assert_eq!(annotations.all(), [pair("a", "3"), pair("b", "1")]);
+
+        annotations.disable();
+        annotations.add("c", || -> &str { unreachable!("the request is not audited") });
+        assert_eq!(annotations.all().len(), 2);
     }
 }

@@ -3,11 +3,9 @@
 //!
 //! Nothing here knows which resources are served, or decides about a request.
 
-mod audit_annotations;
 mod audit_context;
 mod header_text;
 mod metrics;
-mod object_name;
 mod query;
 mod received;
 mod request_info;
@@ -15,16 +13,14 @@ mod stages;
 mod trace;
 mod warnings;
 
-pub use audit_annotations::AuditAnnotations;
-pub use audit_context::{AuditContent, AuditContext, remove_managed_fields};
+pub use audit_context::{AuditAnnotations, AuditContent, AuditContext, remove_managed_fields};
 pub use header_text::header_text;
 pub use metrics::{
     DryRun, EndpointLabels, EndpointMetrics, MeasuredRequest, RequestMetrics, Scope, SystemClient, VerbLabel,
 };
-pub use object_name::check_object_name;
 pub use query::Query;
 pub use received::Received;
-pub use request_info::{RequestInfo, path_matches};
+pub use request_info::{RequestInfo, check_object_name, path_matches};
 pub use stages::{
     RecentRequests, RequestTrace, Stages, TRACE_PATH, UI_PATH, handler_span, is_polled_by_page,
 };

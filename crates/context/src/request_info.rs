@@ -4,8 +4,8 @@
 
 use super::Query;
 use http::Method;
-use pintle_meta::Str;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
+use pintle_meta::{Status, Str};
 use smallvec::SmallVec;
 
 /// Action and resource of a request.
@@ -201,6 +201,20 @@ fn selected_name(query: &Query) -> Option<Str> {
     if is_usable { Some(Str::from(name)) } else { None }
 }
 
+/// Checks that a storage key can have this name.
+///
+/// # Errors
+/// 400.
+pub fn check_object_name(name: &str) -> Result<(), Status> {
+    let problems = pintle_meta::names::path_segment_name(name);
+    if problems.is_empty() {
+        return Ok(());
+    }
+
+    let name = pintle_meta::field::go_quote(name);
+    Err(Status::bad_request(format!("Name parameter invalid: {name}: {}", problems.join(";"))))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -257,6 +271,17 @@ mod tests {
 
         for path in ["/", "/api", "/api/v1", "/apis/apps/v1", "/healthz", "/openapi/v3/apis/apps/v1"] {
             assert!(!info(Method::GET, path, "").is_resource, "{path}");
+        }
+    }
+
+    #[test]
+    fn names_that_are_no_path_segments_are_rejected() {
+        assert_eq!(check_object_name("a b"), Ok(()));
+        for (name, want) in [
+            ("..", "Name parameter invalid: \"..\": may not be '..'"),
+            ("a%/", "Name parameter invalid: \"a%/\": may not contain '/';may not contain '%'"),
+        ] {
+            assert_eq!(check_object_name(name).unwrap_err().message, want);
         }
     }
 }

@@ -5,12 +5,11 @@
 mod client_certificate;
 mod last_token;
 pub mod service_account;
-mod user_info;
 
 pub use client_certificate::ClientCertificate;
 pub use last_token::{LastToken, TokenHash};
-pub use user_info::user_info;
 
+use pintle_meta::{Map, Value};
 use std::sync::Arc;
 
 /// Group of all authenticated users.
@@ -116,6 +115,31 @@ impl User {
         let node = self.name.strip_prefix(NODE_PREFIX)?;
         if self.is_in(NODES) { Some(node) } else { None }
     }
+}
+
+/// UserInfo of a user, in the order of its fields.
+pub fn user_info(user: &User) -> Value {
+    let mut info = Map::new();
+    for (key, text) in [("username", &user.name), ("uid", &user.uid)] {
+        if !text.is_empty() {
+            info.insert(key, text.as_str());
+        }
+    }
+    if !user.groups.is_empty() {
+        info.insert("groups", texts(&user.groups));
+    }
+
+    let mut extra: Map =
+        user.extra.iter().map(|(key, values)| (key.as_str().into(), texts(values))).collect();
+    if !extra.is_empty() {
+        extra.sort();
+        info.insert("extra", extra);
+    }
+    Value::Map(info)
+}
+
+fn texts(texts: &[String]) -> Value {
+    texts.iter().map(|text| Value::from(text.as_str())).collect()
 }
 
 #[cfg(test)]

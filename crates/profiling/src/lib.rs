@@ -13,7 +13,6 @@ mod error;
 mod heap;
 mod pages;
 mod profile;
-mod symbols;
 mod temp_file;
 mod unsampled;
 

@@ -10,15 +10,11 @@
 mod apiserver;
 mod expiry;
 mod exporter;
-mod number;
-mod selection;
-mod sharded;
 mod storage;
 mod text;
 
 pub use apiserver::{
     ConfigReloads, describe_metrics, histogram_buckets, metric_labels, revise_watch_metrics,
 };
-pub use exporter::{Exporter, ScrapeHook};
-pub use selection::MetricSelection;
+pub use exporter::{Exporter, MetricSelection, ScrapeHook};
 pub use storage::Buckets;

@@ -9,7 +9,6 @@ mod external_ips;
 mod images;
 mod limit_ranger;
 mod namespace_lifecycle;
-mod node_allocatable_devices;
 mod node_restriction;
 mod owner_references;
 mod pod_groups;

@@ -2,17 +2,20 @@
 //!
 //! It deletes only below the first segment of a stored manifest. That number never decreases, so an archiver with an
 //! old manifest deletes too little, never too much.
+//!
+//! It also writes the summaries of complete groups of segments. That reads each segment back once, and so finds lost
+//! ones.
 
-use super::summarize::Summarized;
 use super::{Archiver, measure};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::files::{
-    BLOCK, INDEXES, SEGMENTS, SNAPSHOTS, block_directory, block_index_name, segment_name, snapshot_sequence,
-    summary_directory, summary_name,
+    BLOCK, INDEXES, SEGMENTS, SNAPSHOTS, block_directory, block_index_name, records, segment_name,
+    snapshot_sequence, summary_directory, summary_name,
 };
 use crate::manifest::Manifest;
-use crate::summary::{LEVELS, Node};
+use crate::summary::{FAN_OUT, LEVELS, Node, SummaryBuilder};
 use crate::time::Timestamp;
+use futures_util::StreamExt;
 use pintle_retry::Backoff;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,6 +23,10 @@ use tokio::time::sleep;
 
 /// Number of revisions after which a snapshot is due. It bounds the time and the memory of a restore.
 const SNAPSHOT_REVISIONS: u64 = 1_000_000;
+
+/// Most groups in one round. An archive of an earlier release has no summaries, and its snapshots must not wait
+/// until all are written.
+const GROUPS_MAX: usize = 64;
 
 #[derive(Default)]
 struct Done {
@@ -144,4 +151,81 @@ impl Archiver {
         done.pruned = first;
         Ok(())
     }
+
+    async fn summarize(&self, manifest: &Manifest, done: &mut Summarized) -> Result<()> {
+        let complete = (manifest.span().last.sequence + 1) / FAN_OUT;
+        done.groups = done.groups.max(manifest.first_sequence() / FAN_OUT);
+
+        // An earlier process or another archiver may have written them. The parents of the last one may be missing.
+        if done.groups + 1 < complete {
+            let existing = self.archive.numbers(&summary_directory(1)).await?;
+            done.groups = done.groups.max(existing.last().copied().unwrap_or_default());
+        }
+
+        for number in (done.groups..complete).take(GROUPS_MAX) {
+            let group = Node { level: 1, number };
+            let builder = self.read_segments(manifest, group, done).await?;
+            self.archive.create(summary_name(group), move || builder.encode()).await?;
+
+            let end = *group.sequences().end();
+            let parents = (2..=LEVELS).map(|level| Node::covering(level, end));
+            for parent in parents.filter(|parent| *parent.sequences().end() == end) {
+                let builder = self.read_summaries(parent).await?;
+                self.archive.create(summary_name(parent), move || builder.encode()).await?;
+            }
+            done.groups = number + 1;
+        }
+        Ok(())
+    }
+
+    async fn read_segments(
+        &self,
+        manifest: &Manifest,
+        group: Node,
+        done: &mut Summarized,
+    ) -> Result<SummaryBuilder> {
+        let sequences: Vec<u64> = group.sequences().filter(|sequence| manifest.needs(*sequence)).collect();
+        let mut segments = self.archive.segments(sequences.clone().into_iter());
+        let mut builder = SummaryBuilder::default();
+
+        for sequence in sequences {
+            let adding = async {
+                let segment = segments.next().await.expect("the stream has an item for each number")?;
+                builder.set_end(segment.head.last());
+                builder.add_records(sequence, &records(segment.records).await?);
+                Ok(())
+            };
+
+            match adding.await {
+                Err(error @ (Error::Damaged(_) | Error::WrongKey(_))) => {
+                    measure::failure();
+                    tracing::error!(%error, "a segment of the archive is lost; taking a new snapshot");
+                    builder.add_unknown(sequence);
+                    done.lost = sequence;
+                }
+                other => other?,
+            }
+        }
+        Ok(builder)
+    }
+
+    async fn read_summaries(&self, parent: Node) -> Result<SummaryBuilder> {
+        let mut builder = SummaryBuilder::default();
+        for child in parent.children() {
+            match self.archive.summary(summary_name(child)).await? {
+                Some(summary) => builder.add_summary(child, &summary),
+                None => builder.add_unknown(child.number),
+            }
+        }
+        Ok(builder)
+    }
+}
+
+/// Progress of the summaries.
+#[derive(Default)]
+pub(super) struct Summarized {
+    /// All groups of segments below this number have a summary.
+    groups: u64,
+    /// The newest segment that was found damaged or missing.
+    pub(super) lost: u64,
 }

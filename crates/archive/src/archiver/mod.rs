@@ -3,15 +3,13 @@
 //! ```text
 //! marks        reads the current revision, so that changes get times even if they are received late; heartbeats
 //! resume       compares the archive with storage; after a gap or a restore, begins a span with a snapshot
-//!   > session  watches all keys, and creates segments
+//!   > session  watches all keys, reads the users, roles and tenants, and creates segments
 //! maintenance  takes snapshots, writes summaries, deletes what retention has dropped
-//! users        reads the users, roles and tenants for the next segment
 //! watch_keys   reads the file of keys again, so that a new key needs no restart
 //! ```
 //! After a failure it drops its watch and begins again at `resume`. So the history of storage is its only buffer,
 //! and a dead bucket costs storage nothing.
 
-mod clock;
 mod leases;
 mod maintenance;
 mod marks;
@@ -19,8 +17,6 @@ mod measure;
 mod resume;
 mod session;
 mod snapshot;
-mod summarize;
-mod users;
 
 pub use measure::describe_metrics;
 
@@ -28,9 +24,8 @@ use crate::error::{Error, Result};
 use crate::files::Archive;
 use crate::manifest::{Manifest, Users};
 use crate::refusal::Refusal;
-use clock::{Clock, Offset};
 use futures_util::future::BoxFuture;
-use marks::Marks;
+use marks::{Clock, Marks, Offset};
 use parking_lot::Mutex;
 use pintle_retry::{Backoff, Outage};
 use pintle_storage::Storage;

@@ -7,7 +7,6 @@ mod history;
 mod locate;
 mod search;
 mod state;
-mod verify;
 
 pub use history::{Scan, ScanEnd, is_at_limit};
 pub use locate::Target;

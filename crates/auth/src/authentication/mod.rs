@@ -19,9 +19,9 @@ mod token_file;
 mod token_review;
 mod token_webhook;
 pub(crate) mod trace;
-mod websocket;
 
 pub use anonymous::Anonymous;
+pub use bearer::TOKEN_PROTOCOL;
 pub use bootstrap_tokens::BootstrapTokens;
 pub use configuration::{AuthenticationConfigError, AuthenticationFile, AuthenticationFileError, JwtIssuer};
 pub use front_proxy::FrontProxy;
@@ -30,7 +30,6 @@ pub use token::{AudienceAgnostic, TokenAuthenticator, TokenError, TokenUser, Tok
 pub use token_file::{TokenFile, TokenFileError};
 pub use token_review::review_token;
 pub use token_webhook::TokenWebhook;
-pub use websocket::TOKEN_PROTOCOL;
 
 use crate::metrics::{AuthenticationResult, client_certificate_expires, record_authentication};
 use pintle_config::{FeatureGates, Gate};
@@ -244,7 +243,7 @@ async fn user_of_subprotocol(
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Option<Arc<User>>, Rejected> {
-    let Some(token) = websocket::token(&received.head.headers)? else { return Ok(None) };
+    let Some(token) = bearer::websocket_token(&received.head.headers)? else { return Ok(None) };
     let found = authentication.tokens.authenticate(&token).await?;
     Ok(Some(accept_token(&found, received, warnings)))
 }

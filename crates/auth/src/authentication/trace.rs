@@ -1,6 +1,6 @@
 //! Steps of authentication in the trace of a request.
 
-use super::{Rejected, bearer, websocket};
+use super::{Rejected, bearer};
 use pintle_context::{Received, Sensitivity, Step, Verdict, Warnings};
 use pintle_identity::User;
 use std::borrow::Cow;
@@ -27,7 +27,7 @@ pub(super) fn failed(received: &Received, rejected: &[Rejected]) {
     }
 
     let headers = &received.head.headers;
-    let in_subprotocol = websocket::token(headers).ok().flatten().map(Cow::Owned);
+    let in_subprotocol = bearer::websocket_token(headers).ok().flatten().map(Cow::Owned);
     let tokens = [bearer::token(headers, &Warnings::default()), in_subprotocol];
     for reason in rejected.iter().map(Rejected::to_string) {
         // The error of a token webhook is any text.

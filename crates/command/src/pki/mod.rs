@@ -10,7 +10,6 @@ mod certificate_spec;
 mod file;
 mod inspect;
 mod revoke;
-mod verify;
 
 pub use authority::{Authority, CertificateFiles, Renewal, key_pair};
 pub use certificate_spec::CertificateSpec;

@@ -1,6 +1,6 @@
 //! Contents, reuse and renewal of certificates, and access to keys.
 
-use super::verify;
+use super::authority;
 use super::*;
 use std::fs;
 use tempfile::TempDir;
@@ -30,7 +30,7 @@ fn certificates_are_signed_by_the_ca_and_have_subjects_and_usages() {
         let certificate = fs::read_to_string(&issued.certificate).unwrap();
         let key = fs::read_to_string(&issued.key).unwrap();
         assert!(
-            verify::is_reusable_certificate(&certificate, &key, &spec, authority.certificate(), now),
+            authority::is_reusable_certificate(&certificate, &key, &spec, authority.certificate(), now),
             "{name}"
         );
 
@@ -118,7 +118,7 @@ fn self_signed_certificate_is_created_if_missing() {
     let (certificate, key) = self_signed(&cert_dir, vec![[192, 0, 2, 7].into()]).unwrap();
     let pem = fs::read_to_string(&certificate).unwrap();
     let spec = CertificateSpec::server(vec![[192, 0, 2, 7].into(), [127, 0, 0, 1].into()]);
-    assert!(verify::is_reusable_certificate(
+    assert!(authority::is_reusable_certificate(
         &pem,
         &fs::read_to_string(key).unwrap(),
         &spec,

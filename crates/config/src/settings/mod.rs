@@ -4,13 +4,8 @@
 mod audit;
 mod authentication;
 mod authorization;
-mod concurrency;
-mod deletion;
 mod document;
 mod egress;
-mod encryption;
-mod expiry;
-mod ignored;
 mod membership;
 mod serving;
 
@@ -21,13 +16,8 @@ pub use authentication::{
     AuthenticationConfig, FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig,
 };
 pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
-pub use concurrency::ConcurrencyConfig;
-pub use deletion::DeletionConfig;
-pub use document::ConfigurationKind;
+pub use document::{ConfigurationKind, after_json_object, check_single_document, warn_ignored};
 pub use egress::read_egress_selector;
-pub use encryption::EncryptionConfig;
-pub use expiry::ExpiryConfig;
-pub use ignored::{after_json_object, check_single_document, warn_ignored};
 pub use membership::{EndpointReconciler, MembershipConfig};
 pub use pintle_schema::form::StoredAs;
 pub use pintle_tls::NamedCertificate;
@@ -261,5 +251,71 @@ impl Cidr {
 impl std::fmt::Display for Cidr {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}/{}", self.network, self.prefix_len)
+    }
+}
+
+/// Limits of concurrent requests. The defaults are those of kube-apiserver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConcurrencyConfig {
+    /// Whether priority levels share the sum of the two limits. Otherwise each applies by itself.
+    pub priority_and_fairness: bool,
+    /// Limit of read-only requests; 0 for none.
+    pub reads: u32,
+    /// Limit of mutating requests; 0 for none.
+    pub writes: u32,
+    /// Whether the heartbeats of nodes wait for each other. kube-apiserver has no such setting.
+    pub batch_node_heartbeats: bool,
+}
+
+impl Default for ConcurrencyConfig {
+    fn default() -> ConcurrencyConfig {
+        ConcurrencyConfig {
+            priority_and_fairness: true,
+            reads: 400,
+            writes: 200,
+            batch_node_heartbeats: true,
+        }
+    }
+}
+
+/// How objects are deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeletionConfig {
+    /// Whether the cluster has a garbage collector. Without one, a delete adds no finalizers for it.
+    pub garbage_collection: bool,
+    /// Number of objects of a collection that are deleted at the same time; at least 1.
+    pub collection_workers: usize,
+}
+
+/// kube-apiserver's defaults.
+impl Default for DeletionConfig {
+    fn default() -> DeletionConfig {
+        DeletionConfig { garbage_collection: true, collection_workers: 1 }
+    }
+}
+
+/// `--encryption-provider-config` and its options.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EncryptionConfig {
+    /// EncryptionConfiguration file; without one, nothing is encrypted.
+    pub file: Option<PathBuf>,
+    /// Whether the file is read again when it changes. Only with a file.
+    pub automatic_reload: bool,
+}
+
+/// Time to live of objects, and how they share storage leases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiryConfig {
+    /// Time after the last write at which an object is deleted, in whole seconds. Zero keeps objects for
+    /// ever.
+    pub ttl: Duration,
+    /// How long new objects get the same storage lease. At most 5 % of the time to live is used.
+    pub lease_reuse: Duration,
+}
+
+/// kube-apiserver's defaults.
+impl Default for ExpiryConfig {
+    fn default() -> ExpiryConfig {
+        ExpiryConfig { ttl: Duration::from_secs(3600), lease_reuse: Duration::from_secs(60) }
     }
 }

@@ -4,10 +4,8 @@
 //! Upstream: metrics.MonitorRequest
 
 mod labels;
-mod measured_request;
 
-pub use labels::{DryRun, EndpointLabels, Scope, SystemClient, VerbLabel};
-pub use measured_request::MeasuredRequest;
+pub use labels::{DryRun, EndpointLabels, MeasuredRequest, Scope, SystemClient, VerbLabel};
 
 use arc_swap::ArcSwap;
 use foldhash::HashMap;

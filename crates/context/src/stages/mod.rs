@@ -3,7 +3,6 @@
 
 mod recent_requests;
 mod request_trace;
-mod slow_requests;
 
 pub use recent_requests::{RecentRequests, TRACE_PATH, UI_PATH, is_polled_by_page};
 pub use request_trace::{RequestTrace, handler_span};

@@ -6,7 +6,6 @@
 
 mod amount;
 mod parse;
-mod suffix;
 
 pub use parse::QuantityError;
 

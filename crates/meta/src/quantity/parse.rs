@@ -5,7 +5,6 @@
 //! largest i64.
 
 use super::amount::Amount;
-use super::suffix::{self, Factor, interpret};
 use super::{Format, Quantity, Scale};
 use crate::value::Str;
 
@@ -234,11 +233,11 @@ fn binary_whole(amount: Amount) -> Option<i128> {
 
 fn binary(mut number: i128) -> String {
     let mut power = 0;
-    while number % 1024 == 0 && power + 1 < suffix::BINARY_POWERS {
+    while number % 1024 == 0 && power + 1 < BINARY_POWERS {
         number /= 1024;
         power += 1;
     }
-    format!("{number}{}", suffix::binary(power))
+    format!("{number}{}", binary_suffix(power))
 }
 
 fn decimal(amount: Amount, format: Format) -> String {
@@ -256,5 +255,51 @@ fn text_with_suffix(mut digits: String, scale: i64, format: Format) -> String {
         digits.push('0');
         exponent -= 1;
     }
-    digits + &suffix::decimal(exponent, format)
+    digits + &decimal_suffix(exponent, format)
 }
+
+/// The factor of a suffix: a base and an exponent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Factor {
+    Ten(i32),
+    Two(u32),
+}
+
+/// The SI letters from nano to exa.
+const DECIMAL: [(&str, i32); 10] =
+    [("n", -9), ("u", -6), ("m", -3), ("", 0), ("k", 3), ("M", 6), ("G", 9), ("T", 12), ("P", 15), ("E", 18)];
+
+/// Powers of 1024.
+const BINARY: [&str; 7] = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
+
+/// Parses a suffix. An exponent outside i32 wraps, as in Kubernetes.
+fn interpret(text: &str) -> Option<(Factor, Format)> {
+    if let Some((_, exponent)) = DECIMAL.iter().find(|(suffix, _)| *suffix == text) {
+        return Some((Factor::Ten(*exponent), Format::DecimalSi));
+    }
+
+    if let Some(power) = BINARY.iter().position(|suffix| *suffix == text) {
+        return Some((Factor::Two(10 * power as u32), Format::BinarySi));
+    }
+
+    let exponent: i64 = text.strip_prefix(['e', 'E'])?.parse().ok()?;
+    Some((Factor::Ten(exponent as i32), Format::DecimalExponent))
+}
+
+/// The suffix for ten to the power `exponent`. Powers without a letter are written as exponents.
+fn decimal_suffix(exponent: i64, format: Format) -> String {
+    let letter = DECIMAL.iter().find(|(_, power)| i64::from(*power) == exponent);
+    match letter {
+        Some(("", _)) => String::new(),
+        Some((letter, _)) if format == Format::DecimalSi => (*letter).to_owned(),
+        _ => format!("e{exponent}"),
+    }
+}
+
+/// The suffix for 1024 to the power `power`, which must be less than [`BINARY_POWERS`].
+fn binary_suffix(power: usize) -> &'static str {
+    BINARY[power]
+}
+
+/// The number of powers of 1024 that have a suffix, including the power zero.
+const BINARY_POWERS: usize = BINARY.len();

@@ -4,22 +4,26 @@
 //! Each Pintle publishes its resources in its key in storage. Those of other peers are known only from their
 //! discovery, which needs `--peer-ca-file`. `background/membership/peers` keeps both current;
 //! `request/route/peers` proxies or rejects requests.
+//!
+//! Names of what a server serves: `apps`, `apps/v1`, `apps/v1/deployments` and `apps/v1/deployments/scale`. The core
+//! group is empty, as in `/v1/pods`.
+//!
+//! A server publishes them as one word for each version: `apps/v1:deployments,deployments/scale`. Servers of all
+//! releases read that text, so its format must not change.
 
 mod client;
 mod merge;
-mod names;
 #[cfg(test)]
 mod tests;
 
 pub use client::{PeerClient, PeerError};
 
 use crate::served::ServedResources;
-use names::Names;
 use pintle_config::Config;
 use pintle_meta::{Object, Str, Value};
 use pintle_storage::override_covers;
 use pintle_transport::HttpClient;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -102,9 +106,9 @@ impl Peers {
     }
 
     fn with_client(http: Option<HttpClient>, built_in: &ServedResources) -> Peers {
-        let own_text = names::to_text(built_in);
+        let own_text = names_to_text(built_in);
         Peers {
-            own: names::of_text(&own_text),
+            own: names_from_text(&own_text),
             own_text,
             http: http.map(Arc::new),
             known: watch::Sender::new(None),
@@ -237,7 +241,7 @@ impl Peers {
             if let Discovery::Fetched(groups) = &discovery
                 && !peer.publishes_resources
             {
-                peer.extra = &names::of_discovery(groups) - &self.own;
+                peer.extra = &names_in_discovery(groups) - &self.own;
                 peer.was_discovered = true;
             }
             peer.discovery = discovery;
@@ -269,7 +273,7 @@ impl Peers {
 impl Peer {
     fn update(&mut self, key: &PeerKey, own: &Names) {
         let extra = match &key.resources {
-            Some(text) => &names::of_text(text) - own,
+            Some(text) => &names_from_text(text) - own,
             None => self.extra.clone(),
         };
         if key.address != self.address || extra != self.extra {
@@ -298,4 +302,67 @@ impl Peer {
     fn awaits_first_discovery(&self) -> bool {
         !self.publishes_resources && self.address.is_some() && self.discovery == Discovery::Pending
     }
+}
+
+type Names = BTreeSet<String>;
+
+/// Text with all resources and subresources of `served`.
+fn names_to_text(served: &ServedResources) -> String {
+    let mut words = Vec::new();
+
+    for group in served.groups() {
+        for version in &group.versions {
+            let mut resources = Vec::new();
+            for (resource, at) in &version.resources {
+                let plural = &resource.names.plural;
+                resources.push(plural.to_string());
+
+                let subresources = resource.versions[*at].subresources.iter();
+                resources.extend(subresources.map(|subresource| format!("{plural}/{}", subresource.name)));
+            }
+            words.push(format!("{}/{}:{}", group.name, version.version, resources.join(",")));
+        }
+    }
+    words.join(" ")
+}
+
+/// Names in a published text. Words of another form are left to later releases.
+fn names_from_text(text: &str) -> Names {
+    let mut names = Names::new();
+
+    for word in text.split(' ') {
+        let Some((group_version, resources)) = word.split_once(':') else { continue };
+        let Some((group, version)) = group_version.split_once('/') else { continue };
+        for resource in resources.split(',') {
+            insert(&mut names, group, version, resource);
+        }
+    }
+    names
+}
+
+/// Names in a list of APIGroupDiscovery objects.
+fn names_in_discovery(groups: &[Value]) -> Names {
+    let mut names = Names::new();
+
+    for group in groups {
+        for version in group.items_at(&["versions"]) {
+            let version_name = version.text_at(&["version"]);
+            for resource in version.items_at(&["resources"]) {
+                let plural = resource.text_at(&["resource"]);
+                insert(&mut names, group.name(), version_name, plural);
+
+                for subresource in resource.items_at(&["subresources"]) {
+                    let path = format!("{plural}/{}", subresource.text_at(&["subresource"]));
+                    insert(&mut names, group.name(), version_name, &path);
+                }
+            }
+        }
+    }
+    names
+}
+
+fn insert(names: &mut Names, group: &str, version: &str, resource: &str) {
+    names.insert(group.to_owned());
+    names.insert(format!("{group}/{version}"));
+    names.insert(format!("{group}/{version}/{resource}"));
 }

@@ -3,10 +3,12 @@
 
 use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, Manager};
-use super::reconcile::reconcile;
+use super::set::Node;
+use super::shape::{FieldType, Shape};
 use super::{Comparison, FieldSet, Versions};
+use crate::form::without_empty;
 use crate::types::Struct;
-use pintle_meta::{KubernetesVersion, Str, Value};
+use pintle_meta::{KubernetesVersion, List, Map, Object, ObjectMut, Str, Value};
 use std::sync::Arc;
 
 /// Write of an object, with everything that managed fields depend on.
@@ -242,5 +244,109 @@ impl Changes {
             }
             !manager_set.fields.is_empty()
         });
+    }
+}
+
+/// Detection of writes that change nothing. Like kube-apiserver's IgnoreManagedFieldsTimestampsTransformer.
+///
+/// Whether `object` differs from `old` in the timestamps of managed fields only. Such a write is not stored. Empty
+/// lists and maps equal missing ones.
+pub fn only_times_differ(ty: &Struct, object: &Value, old: &Value) -> bool {
+    let Some(new_entries) = entries(object) else { return false };
+    let Some(old_entries) = entries(old) else { return false };
+    if new_entries.len() != old_entries.len() || new_entries == old_entries {
+        return false;
+    }
+
+    let has_same_entries =
+        new_entries.iter().zip(old_entries.iter()).all(|(entry, old)| is_same_but_time(entry, old));
+    has_same_entries && without_managed_fields(ty, object) == without_managed_fields(ty, old)
+}
+
+fn entries(object: &Value) -> Option<&List> {
+    object.metadata()?.get("managedFields")?.as_list()
+}
+
+fn is_same_but_time(entry: &Value, old: &Value) -> bool {
+    let (Some(entry), Some(old)) = (entry.as_map(), old.as_map()) else { return entry == old };
+    let is_subset = |entry: &Map, other: &Map| {
+        entry.iter().all(|(key, value)| key == "time" || other.get(key) == Some(value))
+    };
+    is_subset(entry, old) && is_subset(old, entry)
+}
+
+fn without_managed_fields(ty: &Struct, object: &Value) -> Option<Map> {
+    let mut object = object.clone();
+    object.remove_meta("managedFields");
+    let map = object.as_map()?;
+    Some(without_empty(ty, map).unwrap_or_else(|| map.clone()))
+}
+
+/// Update of stored managed fields after a change of the schema. Like structured-merge-diff's
+/// ReconcileFieldSetWithSchema.
+///
+/// `set` by the current rules of type `ty`: fields below an atomic value become the value itself, and an atomic value
+/// that became granular is dropped. Unknown fields stay. `None` if nothing changes, as for most sets.
+pub(super) fn reconcile(set: &FieldSet, ty: &Struct) -> Option<FieldSet> {
+    let shape = Shape::Struct(ty);
+    if has_parts_of_atomic(set, shape) { Some(collapse_atomics(set, shape)) } else { None }
+}
+
+fn has_parts_of_atomic(set: &FieldSet, shape: Shape<'_>) -> bool {
+    set.nodes().iter().filter(|node| !node.children.is_empty()).any(|node| {
+        let Some(field_type) = type_at(shape, node.element.name()) else { return false };
+        is_atomic(field_type) || has_parts_of_atomic(&node.children, field_type.shape())
+    })
+}
+
+fn collapse_atomics(set: &FieldSet, shape: Shape<'_>) -> FieldSet {
+    let nodes = set.nodes().iter().map(|node| match type_at(shape, node.element.name()) {
+        Some(field_type) if !node.children.is_empty() && is_atomic(field_type) => {
+            Node::member(node.element.clone())
+        }
+        Some(field_type) => Node {
+            element: node.element.clone(),
+            member: node.member,
+            children: collapse_atomics(&node.children, field_type.shape()),
+        },
+        None => node.clone(),
+    });
+    FieldSet::of_nodes(nodes.collect())
+}
+
+/// Whether this is an atomic list or map.
+pub(super) fn is_atomic(field_type: FieldType<'_>) -> bool {
+    field_type.is_atomic() && !matches!(field_type.shape(), Shape::Scalar(_) | Shape::Any)
+}
+
+/// Type of the field `name`, or without a name that of an item; `None` if it is unknown.
+pub(super) fn type_at<'a>(shape: Shape<'a>, name: Option<&str>) -> Option<FieldType<'a>> {
+    match shape {
+        Shape::List(ty) => Some(FieldType::of(&ty.item)),
+        Shape::Map(value) => Some(FieldType::of(value)),
+        Shape::Struct(_) => shape.member(name?),
+        Shape::Scalar(_) | Shape::Any => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::kind;
+    use super::*;
+    use pintle_meta::value::parse;
+    use pintle_testkit::{json_text, quoted};
+
+    #[test]
+    fn ignores_timestamps_of_managed_fields() {
+        let object = |time: &str, spec: &str| {
+            let managed = json_text!([{"manager": "a", "time": quoted!("{time}")}]);
+            let text = json_text!({"metadata": {"managedFields": managed}, "spec": spec});
+            parse(text.as_bytes()).unwrap()
+        };
+
+        let old = object("1", r#"{"set":["a"]}"#);
+        assert!(only_times_differ(&kind(), &object("2", r#"{"set":["a"]}"#), &old));
+        assert!(!only_times_differ(&kind(), &old, &old));
+        assert!(!only_times_differ(&kind(), &object("2", r#"{"set":["b"]}"#), &old));
     }
 }

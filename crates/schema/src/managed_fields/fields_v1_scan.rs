@@ -2,8 +2,7 @@
 //! and printing it. The scan knows only what [`to_document`](super::fields_v1::to_document) prints for usual
 //! fields, and gives up on all else: another order, escapes in names, indexes, unusual numbers.
 
-use super::change::ChangedFields;
-use super::reconcile::{is_atomic, type_at};
+use super::change::{ChangedFields, is_atomic, type_at};
 use super::set::Node;
 use super::shape::{FieldType, Shape};
 use super::{FieldSet, PathElement};
@@ -221,8 +220,8 @@ impl Scalar<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::managed_fields::change::reconcile;
     use crate::managed_fields::fields_v1::{from_document, to_document};
-    use crate::managed_fields::reconcile::reconcile;
     use crate::managed_fields::tests::kind;
     use pintle_meta::Map;
     use pintle_meta::value::to_json;

@@ -21,26 +21,20 @@ pub mod fields_v1;
 mod fields_v1_scan;
 mod managers;
 mod merge;
-mod no_change;
 mod prune;
-mod reconcile;
 mod set;
 mod shape;
-mod unknown;
 mod update;
-mod versions;
 
 pub use apply::{Applied, ApplyError, Conflict, apply};
-pub use change::{Conflicts, ManagedFieldsError, Write};
+pub use change::{Conflicts, ManagedFieldsError, Write, only_times_differ};
 pub use compare::{Comparison, Incomparable};
 pub use element::PathElement;
 pub use fields::fields_of;
-pub use managers::{ManagedFields, ManagedSet, Manager, RequestedFields};
+pub use managers::{ManagedFields, ManagedSet, Manager, OneVersion, RequestedFields, Versions};
 pub use merge::merge_configuration;
-pub use no_change::only_times_differ;
 pub use set::FieldSet;
 pub use update::update;
-pub use versions::{OneVersion, Versions};
 
 use std::sync::LazyLock;
 

@@ -14,7 +14,6 @@ mod defaults;
 mod embedded;
 mod format;
 mod lists;
-mod path_stack;
 mod prune;
 mod schema;
 mod validate;
@@ -24,7 +23,6 @@ pub use defaults::{TooManyDefaults, set_defaults};
 pub use embedded::{MalformedMetadata, coerce_embedded_metadata, validate_embedded_metadata};
 pub use format::Format;
 pub use lists::validate_lists;
-pub(crate) use path_stack::{PathStack, PathStep};
 pub(crate) use prune::prune_defaults;
 pub use prune::{has_unknown_members, prune};
 pub use schema::{AdditionalProperties, Constraints, ListType, SchemaType, Structural};
@@ -32,6 +30,8 @@ pub use validate::{Checks, default_errors, validate_values};
 
 use crate::validation::{ErrorList, FieldValue};
 use pintle_meta::Value;
+use smallvec::SmallVec;
+use std::fmt::Write;
 
 /// Part of an object that a write may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,3 +81,46 @@ pub(crate) fn push_member(path: &mut String, name: &str) {
 
 #[cfg(test)]
 mod tests;
+
+/// Field path of the value that a walk has reached. It only becomes text for errors.
+///
+/// Steps from the root of an object.
+#[derive(Debug, Default)]
+pub(crate) struct PathStack<'a>(SmallVec<[PathStep<'a>; 8]>);
+
+/// One step of a field path.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum PathStep<'a> {
+    /// `.name`
+    Member(&'a str),
+    /// `[key]` of a map.
+    Key(&'a str),
+    /// `[index]` of a list.
+    Index(usize),
+}
+
+impl<'a> PathStack<'a> {
+    pub(crate) fn push(&mut self, step: PathStep<'a>) {
+        self.0.push(step);
+    }
+
+    pub(crate) fn pop(&mut self) {
+        self.0.pop();
+    }
+
+    /// `spec.ports[0].name`; "" for the root.
+    pub(crate) fn text(&self) -> String {
+        let mut text = String::new();
+        for step in &self.0 {
+            match step {
+                PathStep::Member(name) => push_member(&mut text, name),
+                PathStep::Key(key) => text.extend(["[", key, "]"]),
+                PathStep::Index(index) => {
+                    // Writing to a String cannot fail.
+                    let _ = write!(text, "[{index}]");
+                }
+            }
+        }
+        text
+    }
+}

@@ -1,14 +1,15 @@
-//! `defrag`: defragments the storage of members, which returns the disk space that compactions have freed.
+//! `compaction` compacts the event history. `defrag` defragments the storage of members, which returns the disk space
+//! that compactions have freed.
 
-use super::args::DefragArgs;
+use super::args::{CompactionArgs, DefragArgs};
 use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
-use super::print::outln;
+use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
 use super::request_error::RequestError;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::etcd_api::PURGE_LOG;
 use pintle_storage::dial::Endpoint;
-use pintle_wire::etcdserverpb::DefragmentRequest;
+use pintle_wire::etcdserverpb::{CompactionRequest, DefragmentRequest};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
@@ -16,6 +17,9 @@ use tonic::metadata::MetadataValue;
 
 /// Timeout of a defragmentation, which rewrites the storage of a member.
 const DEFRAG_MAX: Duration = Duration::from_secs(600);
+
+/// Timeout of a compaction with `--physical`.
+const PHYSICAL_MAX: Duration = Duration::from_secs(600);
 
 /// Defragments the members one after the other.
 pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Failure> {
@@ -58,6 +62,23 @@ async fn defragment(cluster: &Cluster, address: &Endpoint, purges_log: bool) -> 
     if purges_log && !has_purged {
         let text = "it has kept its log: --purge-log needs a current release of Pintle";
         return Err(RequestError::Response(text.to_owned()));
+    }
+    Ok(())
+}
+
+/// Compacts the history below a revision.
+pub(super) async fn compact(cluster: &Cluster, args: &CompactionArgs, format: Format) -> Result<(), Failure> {
+    let mut connection = cluster.connect_any().await?;
+    let limit = if args.physical { PHYSICAL_MAX } else { connection.timeout() };
+    let request = CompactionRequest { revision: args.revision, physical: args.physical };
+    let compacted =
+        within(limit, connection.kv.compact(request)).await.map_err(|error| connection.failure(&error))?;
+
+    let header = Header::of(compacted.header.as_ref());
+    match format {
+        Format::Json => json(&HeaderOnly { header }),
+        Format::Fields => Fields::of(header).print(),
+        _ => outln!("compacted revision {}", args.revision),
     }
     Ok(())
 }

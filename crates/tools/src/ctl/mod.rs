@@ -17,7 +17,6 @@ mod boolean_flags;
 mod certs;
 mod check;
 mod cluster;
-mod compaction;
 mod defrag;
 mod endpoint;
 mod export;
@@ -27,7 +26,6 @@ mod key_args;
 mod keys;
 mod lease;
 mod member;
-mod move_leader;
 mod move_resources;
 mod print;
 mod progress;
@@ -121,13 +119,13 @@ async fn run_command(
         CtlCommand::Member(MemberCommand::Remove { id }) => member::remove(cluster, *id, format).await,
         CtlCommand::Member(MemberCommand::Update(args)) => member::update(cluster, args, format).await,
         CtlCommand::Member(MemberCommand::Promote { id }) => member::promote(cluster, *id, format).await,
-        CtlCommand::MoveLeader { id } => move_leader::move_leader(cluster, *id, format).await,
+        CtlCommand::MoveLeader { id } => member::move_leader(cluster, *id, format).await,
         CtlCommand::Get(args) => keys::get(cluster, args, format, hex).await,
         CtlCommand::Put(args) => keys::put(cluster, args, format, hex).await,
         CtlCommand::Del(args) => keys::del(cluster, args, format, hex).await,
         CtlCommand::Watch(args) => watch::watch(cluster, args, format, hex).await,
         CtlCommand::Lease(command) => lease::run(cluster, *command, format).await,
-        CtlCommand::Compact(args) => compaction::compact(cluster, args, format).await,
+        CtlCommand::Compact(args) => defrag::compact(cluster, args, format).await,
         CtlCommand::Snapshot(SnapshotCommand::Save { file }) => snapshot::save(cluster, file).await,
         CtlCommand::Snapshot(SnapshotCommand::Rotate(args)) => rotate::run(cluster, args).await,
         CtlCommand::Alarm(AlarmCommand::List) => alarm::list(cluster, format).await,

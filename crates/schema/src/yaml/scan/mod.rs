@@ -6,7 +6,6 @@
 
 mod block;
 mod cursor;
-mod directive;
 mod fetch;
 mod plain;
 mod quoted;

@@ -8,7 +8,6 @@
 
 mod checks;
 mod copy;
-mod custom;
 mod error;
 mod transfer;
 
