@@ -1,11 +1,13 @@
-//! Keys and leases: the output equals that of the real etcdctl.
+//! Keys, leases and backups with the real etcdctl (`$ETCDCTL`, or the one in `$PATH`): its backups can be restored,
+//! and its output equals that of `pintle ctl`.
 
-use super::etcdctl;
-use crate::support::{has_etcdctl, put};
+use crate::support::{all_keys, etcdctl_command, has_etcdctl, put, restore_members};
 use pintle_storage::Storage;
-use pintle_tests::member::{ctl, start_single};
-use pintle_tests::program::{ProgramOutput, RunningProgram};
+use pintle_tests::member::{Plan, ctl, start_single, timeout_flags};
+use pintle_tests::program::{self, ProgramOutput, RunningProgram};
 use pintle_tests::{Directory, pintle};
+use std::time::Duration;
+use tokio::process::Command;
 
 /// Commands that print the same when they run again.
 const REPEATABLE: [&str; 38] = [
@@ -70,7 +72,7 @@ async fn key_and_lease_commands_print_the_same_as_etcdctl() {
     plan.ctl(&format!("put leased 1 --lease={lease}")).await.assert_success();
 
     for line in REPEATABLE {
-        let theirs = etcdctl::run(&plan, &words(line)).await;
+        let theirs = run_etcdctl(&plan, &words(line)).await;
         let ours = plan.ctl(line).await;
         assert_eq!(ours.assert_success(), theirs.assert_success(), "{line}");
     }
@@ -78,14 +80,14 @@ async fn key_and_lease_commands_print_the_same_as_etcdctl() {
     let line = format!("lease timetolive {lease} --keys");
     let until_remaining =
         |ended: ProgramOutput| ended.assert_success().split("remaining").next().unwrap().to_owned();
-    let theirs = until_remaining(etcdctl::run(&plan, &words(&line)).await);
+    let theirs = until_remaining(run_etcdctl(&plan, &words(&line)).await);
     assert_eq!(until_remaining(plan.ctl(&line).await), theirs);
 
     for flags in ["", " -w json"] {
         let line = format!("lease keep-alive --once {lease}{flags}");
         assert_eq!(
             plan.ctl(&line).await.assert_success(),
-            etcdctl::run(&plan, &words(&line)).await.assert_success()
+            run_etcdctl(&plan, &words(&line)).await.assert_success()
         );
     }
 
@@ -116,7 +118,7 @@ async fn watch_prints_the_same_as_etcdctl() {
         let mut ours = tokio::process::Command::new(pintle());
         ours.args(["ctl", "--endpoints", &plan.clients[0]]).args(words(&line));
         let mut ours = RunningProgram::start(ours);
-        let mut theirs = RunningProgram::start(etcdctl::command(&plan, &words(&line)));
+        let mut theirs = RunningProgram::start(etcdctl_command(&plan, &words(&line)));
 
         // The last key as text, in hexadecimal, and in base64.
         let is_last =
@@ -149,4 +151,78 @@ async fn conflicting_flags_are_rejected() {
     }
 
     assert!(ctl(&["version"]).await.assert_success().starts_with("etcdctl version: 3.6."));
+}
+
+/// Command of etcdctl for a cluster.
+pub(crate) fn etcdctl_command(plan: &Plan, words: &[&str]) -> Command {
+    let mut command = etcdctl_command();
+    command.args(["--endpoints", &plan.clients.join(",")]);
+    command.args(timeout_flags(words)).args(words);
+    command
+}
+
+/// Runs such a command.
+pub(crate) async fn run_etcdctl(plan: &Plan, words: &[&str]) -> ProgramOutput {
+    program::run(etcdctl_command(plan, words), "", Duration::from_secs(120)).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn backup_saved_by_etcdctl_can_be_restored() {
+    if !has_etcdctl().await {
+        return;
+    }
+
+    let directory = Directory::new();
+    let (plan, _member) = start_single(&directory).await;
+    let storage = plan.storage();
+    for number in 0..50_u8 {
+        storage.txn(put(format!("key-{number:02}"), vec![number; 2000])).await.unwrap();
+    }
+    let before = all_keys(&storage).await;
+
+    let file = directory.path().join("etcdctl.db");
+    run_etcdctl(&plan, &["snapshot", "save", file.to_str().unwrap()]).await.assert_success();
+    let plan = Plan::new(1, "restored");
+    let _members = restore_members(&file, &plan, &directory).await;
+
+    assert_eq!(all_keys(&plan.storage()).await, before);
+    let value = run_etcdctl(&plan, &["get", "--print-value-only", "--hex", "key-07"]).await.assert_success();
+    assert!(value.trim_end().ends_with(r"\x07\x07"), "{value}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_commands_print_the_same_as_etcdctl() {
+    if !has_etcdctl().await {
+        return;
+    }
+
+    let directory = Directory::new();
+    let (plan, _member) = start_single(&directory).await;
+    let lines = [
+        "member list",
+        "member list -w table",
+        "member list -w fields",
+        "alarm list",
+        "alarm list -w json",
+        "alarm disarm",
+        "compaction 1",
+    ];
+
+    for line in lines {
+        let words: Vec<&str> = line.split(' ').collect();
+        let theirs = run_etcdctl(&plan, &words).await;
+        let ours = plan.ctl(line).await;
+        if line.starts_with("compact") {
+            // The second compaction of a revision fails.
+            theirs.assert_success();
+            ours.assert_failure("required revision has been compacted");
+        } else {
+            // Only later versions omit a revision of 0.
+            assert_eq!(
+                ours.assert_success(),
+                theirs.assert_success().replace("\"Revision\" : 0\n", ""),
+                "{line}"
+            );
+        }
+    }
 }

@@ -4,7 +4,6 @@
 mod backups;
 mod certs;
 mod checks;
-mod etcdctl;
 mod incomplete;
 mod keys;
 mod members;

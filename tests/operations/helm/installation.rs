@@ -5,12 +5,17 @@ use super::cli::{self, ALL_VALUES, chart};
 use pintle_testkit::eventually;
 use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, Kubectl, Server, kubectl_here, wait_for_turn};
+use std::path::Path;
 use std::time::Duration;
+use tokio::process::Command;
 
 /// Time limit for Helm.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Saves the download of the OpenAPI documents, where another command has validated the objects.
 const NO_OPENAPI: &str = "--disable-openapi-validation";
+
+/// Time limit of the commands.
+const NOTES_TIMEOUT: Duration = Duration::from_secs(60);
 
 const SUCCEEDED: &str = r#"{"status":{"startTime":"2026-01-01T00:00:00Z","completionTime":"2026-01-01T00:00:01Z","succeeded":1,
     "conditions":[{"type":"SuccessCriteriaMet","status":"True"},{"type":"Complete","status":"True"}]}}"#;
@@ -165,4 +170,46 @@ async fn assert_state_and_image(kubectl: &Kubectl<'_>, expected: &str) {
         format!("{} {}", state.assert_success(), image.assert_success().trim_start_matches("pintle:")),
         expected
     );
+}
+
+/// Indented lines after the one that contains `title`.
+fn commands(notes: &str, title: &str) -> String {
+    let (_, after) = notes.split_once(title).unwrap();
+    let lines = after.lines().skip(1).skip_while(|line| line.is_empty());
+    lines.take_while(|line| line.starts_with("    ")).map(|line| format!("{}\n", line.trim())).collect()
+}
+
+/// The commands that Helm prints after an installation.
+#[tokio::test]
+async fn printed_commands_create_a_kubeconfig() {
+    if !cli::is_installed().await {
+        return;
+    }
+    kubectl_here!(kubectl, server);
+
+    let secret = "create secret generic pintle-admin --from-literal=ca.crt=the-ca --from-literal=tls.crt=the-certificate \
+                  --from-literal=tls.key=the-key";
+    kubectl.run(secret).await.assert_success();
+
+    let address = "--set=apiserver.advertiseAddress=fd00::7";
+    let notes = cli::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address])
+        .await
+        .assert_success();
+
+    let directory = Directory::new();
+    let mut shell = Command::new("sh");
+    shell.args(["-e", "-c", &commands(&notes, "Create a kubeconfig")]);
+    shell.current_dir(directory.path()).env("KUBECONFIG", server.kubeconfig());
+    if let Some(kubectl) = std::env::var_os("KUBECTL").filter(|program| !program.is_empty()) {
+        let directory = Path::new(&kubectl).parent().unwrap().to_str().unwrap().to_owned();
+        shell.env("PATH", format!("{directory}:{}", std::env::var("PATH").unwrap()));
+    }
+    program::run(shell, "", NOTES_TIMEOUT).await.assert_success();
+
+    let created = std::fs::read_to_string(directory.path().join("pintle.kubeconfig")).unwrap();
+    // In base64: the-ca, the-certificate, the-key.
+    for part in ["https://[fd00::7]:6443", "dGhlLWNh", "dGhlLWNlcnRpZmljYXRl", "dGhlLWtleQ=="] {
+        assert!(created.contains(part), "no {part} in {created}");
+    }
+    server.stop().await;
 }

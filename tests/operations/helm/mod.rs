@@ -10,7 +10,6 @@ mod compatibility;
 mod controllers;
 mod events;
 mod installation;
-mod notes;
 mod options;
 mod pods;
 mod release;

@@ -9,7 +9,6 @@ mod anonymous;
 mod bearer;
 mod bootstrap_tokens;
 mod configuration;
-mod csv;
 mod front_proxy;
 pub(crate) mod jwt;
 mod oidc;

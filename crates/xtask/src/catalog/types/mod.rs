@@ -4,22 +4,23 @@
 mod fields;
 mod names;
 mod packages;
-mod table;
 
 use super::input::{self, Line};
 use super::releases::Release;
 use super::resources::Discovery;
 use super::{DATA, Files};
+use crate::Outcome;
+use crate::catalog::merged::Merged;
 use crate::failure::Failure;
 use crate::go::{Checkout, Declaration, Field, NESTING_MAX, Type};
 use fields::{Writer, members};
 use names::{definition_name, file_name, openapi_package};
 pub(super) use packages::{ApiPackage, packages};
+use pintle_meta::KubernetesVersion;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 use std::rc::Rc;
-use table::{MergedStruct, StructLines, Table};
 
 /// Name of the table of kinds that are only decoded. Its format has no comments.
 pub(super) const OUTDATED: &str = "outdated.facts";
@@ -34,7 +35,7 @@ type Structs = BTreeMap<String, Rc<Declaration>>;
 pub(super) fn make(releases: &[Release<'_>], repository: &Path) -> Result<Files, Failure> {
     let mut all = Table::new();
     for release in releases {
-        table::add(&mut all, structs_of(release, repository)?, release.version)?;
+        add_struct_lines(&mut all, structs_of(release, repository)?, release.version)?;
     }
 
     let mut files = Files::new();
@@ -266,5 +267,99 @@ fn zero(ty: &Type) -> Option<&'static str> {
             _ => None,
         },
         _ => None,
+    }
+}
+
+/// Structs by their name in OpenAPI.
+type Table = BTreeMap<String, MergedStruct>;
+
+/// One struct in one release.
+struct StructLines {
+    /// Import path.
+    package: String,
+    /// Whether the release serves it, and does not only decode it from storage.
+    is_in_use: bool,
+    /// Line `struct NAME`.
+    heading: String,
+    /// Lines of the fields and of the inlined structs, without indentation.
+    members: Vec<String>,
+    /// Field names in errors, if they differ from those of the members.
+    printed: Option<String>,
+}
+
+/// One struct in the releases that have it.
+#[derive(Default)]
+struct MergedStruct {
+    /// Import path.
+    package: String,
+    /// Whether one of them serves it.
+    is_in_use: bool,
+    lines: Merged,
+    /// Members of all of them.
+    members: Vec<String>,
+}
+
+/// Adds the structs of a release that is older than those in `table`.
+fn add_struct_lines(
+    table: &mut Table,
+    structs: BTreeMap<String, StructLines>,
+    release: KubernetesVersion,
+) -> Outcome {
+    let mut problems = Vec::new();
+    for (name, older) in structs {
+        let merged = table.entry(name.clone()).or_default();
+        if older.is_in_use && !merged.is_in_use {
+            // Clients see it only in the older release.
+            *merged = MergedStruct { is_in_use: true, ..MergedStruct::default() };
+        }
+
+        // Servers of two releases would misread what the other one has stored.
+        if let Some(member) = older.members.iter().find(|member| contradicts(&merged.members, member)) {
+            let reason = "a later release has its name or number with another type or number";
+            problems.push(Failure::Found(format!("{name} has `{member}` in {release}; {reason}")));
+        }
+
+        merged.lines.add(&older.text(), release);
+        merged.package = older.package;
+        merged.members.extend(older.members);
+    }
+    Failure::all(problems)
+}
+
+impl StructLines {
+    fn text(&self) -> String {
+        let mut lines = vec![self.heading.clone()];
+        lines.extend(self.members.iter().map(|member| format!("  {member}")));
+        lines.extend(self.printed.iter().map(|names| format!("  printed {names}")));
+        lines.join("\n")
+    }
+}
+
+/// Whether one of `members` has the name or the number of the member in `line`, and another encoding.
+fn contradicts(members: &[String], line: &str) -> bool {
+    let member = Member::of(line);
+    members.iter().map(|known| Member::of(known)).any(|known| known.collides_with(&member) && known != member)
+}
+
+/// Words of a member that decide how it is encoded.
+#[derive(PartialEq)]
+struct Member<'a> {
+    name: &'a str,
+    ty: &'a str,
+    /// Protobuf number, or `-`.
+    number: &'a str,
+}
+
+impl<'a> Member<'a> {
+    fn of(line: &'a str) -> Member<'a> {
+        let words: Vec<&str> = line.split(' ').collect();
+        match words[..] {
+            ["inline", name, number, ty] | [name, ty, number, ..] => Member { name, ty, number },
+            _ => unreachable!("the writer gives each member a name, a type and a number"),
+        }
+    }
+
+    fn collides_with(&self, other: &Member<'_>) -> bool {
+        self.name == other.name || (self.number != "-" && self.number == other.number)
     }
 }
