@@ -1,5 +1,6 @@
 //! `--emulated-version`: what a server reports, serves and checks. `feature_gates/as_1_34.txt` has its gates.
 
+use crate::fixtures::CRDS;
 use pintle_catalog::{document_type, storage_version_hash};
 use pintle_meta::{GroupVersionKind, KubernetesVersion, Value};
 use pintle_schema::protobuf::Envelope;
@@ -8,7 +9,6 @@ use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
 use serde_json::json;
 
 const CLASSES: &str = "/apis/resource.k8s.io/v1/deviceclasses";
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 #[tokio::test]
 async fn server_reports_the_chosen_version() {

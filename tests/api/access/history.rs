@@ -1,13 +1,11 @@
 //! What history and undelete add to the API: the users of writes, and a status that is stored with a create.
 
+use crate::fixtures::{ADMISSION, RBAC, SECRETS};
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
 use pintle_tests::{Cluster, Reply, TOKEN, request};
 use serde_json::{Value as Json, json};
 
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const TASKS: &str = "/apis/example.com/v1/namespaces/default/tasks";
 
 async fn grant(api: &mut Cluster, user: &str, rules: Json) {

@@ -1,5 +1,6 @@
 //! `--client-crl-file`, with lists of `pintle ctl revoke` and of openssl.
 
+use crate::fixtures::NAMESPACES;
 use pintle_meta::base64;
 use pintle_storage::{KeyRange, RangeRequest, Storage};
 use pintle_testkit::eventually;
@@ -14,7 +15,6 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const NAMESPACES: &str = "/api/v1/namespaces";
 
 /// A root like kubeadm's, with RSA and without `cRLSign`; two intermediate CAs, one with the name of the root; the
 /// CA of a front proxy; their clients.

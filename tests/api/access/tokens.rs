@@ -1,9 +1,7 @@
 //! Token files, and tokens together with other credentials.
 
-use crate::fixtures::SERVICES;
+use crate::fixtures::{NAMESPACES, SERVICES};
 use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, TOKEN, issue, request};
-
-const NAMESPACES: &str = "/api/v1/namespaces";
 
 async fn send(server: &Apiserver, token: &str, method: &str, path: &str, body: &str) -> Reply {
     let bearer = format!("Bearer {token}");

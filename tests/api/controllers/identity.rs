@@ -1,14 +1,13 @@
 //! Users and admission of the writes that the server makes on its own.
 
 use super::{bind_policy, create, create_garbage, managers, reference, start};
-use crate::fixtures::{CONFIG_MAPS, core_rule};
+use crate::fixtures::{CONFIG_MAPS, NAMESPACES, core_rule};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, Directory, TOKEN, request};
 use serde_json::{Value as Json, json};
 
 const CLUSTER_ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
-const NAMESPACES: &str = "/api/v1/namespaces";
 
 /// Creates a policy that annotates the written objects with the name and groups of the user.
 async fn annotate_writes(cluster: &mut Cluster, resources: &[&str]) {

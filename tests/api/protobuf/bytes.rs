@@ -4,7 +4,7 @@
 use super::client::enveloped;
 use super::old_objects::{put, start};
 use crate::fixtures::{
-    API_SERVICES, CRDS, PROTOBUF, RAW, crd_with_schema, open_schema, to_meta, with, with_raw,
+    API_SERVICES, CLAIMS, CRDS, PROTOBUF, RAW, crd_with_schema, open_schema, to_meta, with, with_raw,
 };
 use pintle_meta::value::parse;
 use pintle_storage::{Op, Storage, Txn};
@@ -14,7 +14,6 @@ use serde_json::{Value as Json, json};
 const JSON: &str = "application/json";
 const CORE: &str = "/api/v1/namespaces/default";
 const REVISIONS: &str = "/apis/apps/v1/namespaces/default/controllerrevisions";
-const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
 
 /// Message of the object `a`, with the byte 0xe9 for the end of each `x~`, and 0xe8 for that of each `x^`.
 fn in_latin1(api_version: &str, kind: &str, members: Json) -> Vec<u8> {

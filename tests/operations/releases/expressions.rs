@@ -2,6 +2,7 @@
 //! they did, and their objects can still be updated.
 
 use super::releases;
+use crate::support::CONFIG_MAPS;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, member, released};
 use serde_json::{Value, json};
@@ -20,7 +21,6 @@ const ACCEPTED: &str = "[1, 2].sum() == 3 && '%s'.format([[1]]) == '[1]'";
 
 const ADMISSION: &str = "admissionregistration.k8s.io";
 const CRDS: &str = "apiextensions.k8s.io/customresourcedefinitions";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const NEW_LABEL: &str = r#"{"metadata":{"labels":{"updated":"true"}}}"#;
 
 /// Object with an expression, and requests that depend on it.

@@ -1,14 +1,12 @@
 //! Fields of pod specs whose feature gates are off: they are dropped, unless the old object has them.
 
 use super::gated_fields::{GatedFields, drop_gated_below, gated, has, remove};
+use super::pod_template::CONTAINERS;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{at_mut, items_mut};
 use crate::validation::uses_restart_rules;
 use pintle_meta::{Str, Value};
 use std::collections::HashSet;
-
-/// Lists of containers of a pod spec.
-const CONTAINERS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 
 /// Upstream: pod.dropDisabledFields
 const FIELDS: [GatedFields; 19] = [

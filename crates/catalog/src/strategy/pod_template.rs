@@ -5,6 +5,8 @@ use crate::fields::{at_mut, definition, items_mut, set};
 use pintle_meta::Value;
 use pintle_schema::FieldMask;
 
+/// Path of the pod spec in most workloads.
+pub(super) const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 /// Lists of containers of a pod spec.
 pub(super) const CONTAINERS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 

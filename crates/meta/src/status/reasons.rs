@@ -265,9 +265,7 @@ impl Status {
         status.details.get_or_insert_default().causes.push(cause);
         status
     }
-}
 
-impl Status {
     /// What client-go reports for an error response that has no Status. `text` is its body.
     ///
     /// Upstream: errors.NewGenericServerResponse

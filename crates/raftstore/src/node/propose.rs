@@ -267,9 +267,7 @@ impl Inner {
             Err(ProposeError::Final(error)) => Err(PeerError::ConnectionLost(error.to_string())),
         }
     }
-}
 
-impl Inner {
     /// Rejects a command if the members' disks or the quota have no space for it. Commands that free space are always
     /// accepted.
     async fn check_space(&self, command: &Bytes) -> std::result::Result<(), Error> {

@@ -1,12 +1,11 @@
 //! Admin access to devices, and the two writers of the status of a ResourceClaim.
 
 use super::{Cluster, assert_fails, assert_succeeds};
-use crate::fixtures::{rule, with};
+use crate::fixtures::{CLAIMS, rule, with};
 use pintle_tests::{Reply, TOKEN};
 use serde_json::{Value as Json, json};
 
 const GROUP: &str = "resource.k8s.io";
-const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
 const TEMPLATES: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaimtemplates";
 const DRIVER: &str = "system:serviceaccount:default:driver";
 const NO_LABEL: &str = "adminAccess: Forbidden: admin access to devices requires the \

@@ -5,7 +5,7 @@ use crate::cells::is_set;
 use crate::feature_gates::FeatureGates;
 use crate::fields::{definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
-use crate::strategy::pod_template::{self, default_template, names_and_images};
+use crate::strategy::pod_template::{self, POD_SPEC, default_template, names_and_images};
 use pintle_meta::Value;
 use pintle_schema::strategy::LabelDefault;
 use pintle_schema::validation::FieldValue;
@@ -14,9 +14,6 @@ use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 /// Annotation with the template generation. It is always set.
 pub(in crate::strategy) const GENERATION: [&str; 3] =
     ["metadata", "annotations", "deprecated.daemonset.template.generation"];
-
-/// Path of the pod spec.
-const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 
 /// apps DaemonSet.
 #[derive(Debug, Default)]

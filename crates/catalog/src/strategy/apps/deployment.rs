@@ -6,7 +6,7 @@ use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{at_mut, definition, keep_annotations, put, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
-use crate::strategy::pod_template::{self, default_template, names_and_images};
+use crate::strategy::pod_template::{self, POD_SPEC, default_template, names_and_images};
 use pintle_meta::{LabelSelector, Value};
 use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
@@ -16,9 +16,6 @@ const ROLLING: [(&str, &str); 2] = [("maxUnavailable", "25%"), ("maxSurge", "25%
 
 /// Annotation that replaced `rollbackTo` of older API versions.
 pub(in crate::strategy) const ROLLBACK: &str = "deprecated.deployment.rollback.to";
-
-/// Path of the pod spec.
-const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 
 const FIELDS: [GatedFields; 1] =
     [gated(Gate::DeploymentReplicaSetTerminatingReplicas, &["status.terminatingReplicas"])];

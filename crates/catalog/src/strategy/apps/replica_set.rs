@@ -4,13 +4,10 @@ use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
-use crate::strategy::pod_template::{self, default_template, names_and_images};
+use crate::strategy::pod_template::{self, POD_SPEC, default_template, names_and_images};
 use pintle_meta::Value;
 use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
-
-/// Path of the pod spec.
-const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 
 const FIELDS: [GatedFields; 1] =
     [gated(Gate::DeploymentReplicaSetTerminatingReplicas, &["status.terminatingReplicas"])];

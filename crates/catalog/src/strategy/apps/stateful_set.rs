@@ -5,13 +5,10 @@ use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
-use crate::strategy::pod_template::{self, default_template, names_and_images};
+use crate::strategy::pod_template::{self, POD_SPEC, default_template, names_and_images};
 use pintle_meta::Value;
 use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
-
-/// Path of the pod spec.
-const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 
 const STRATEGY: [&str; 2] = ["spec", "updateStrategy"];
 const PARTITION: [&str; 4] = ["spec", "updateStrategy", "rollingUpdate", "partition"];

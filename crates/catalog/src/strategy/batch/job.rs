@@ -5,15 +5,13 @@ use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated, has, remove};
 use crate::strategy::pod_features::drop_disabled;
-use crate::strategy::pod_template::{self, default_template, names_and_images};
+use crate::strategy::pod_template::{self, POD_SPEC, default_template, names_and_images};
 use pintle_meta::field::go_quote;
 use pintle_meta::time::{Duration, Time, human_duration};
 use pintle_meta::{GroupVersionKind, Object, Value};
 use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 
-/// Path of the pod spec.
-const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 const LABELS: [&str; 4] = ["spec", "template", "metadata", "labels"];
 const MATCH_LABELS: [&str; 3] = ["spec", "selector", "matchLabels"];
 const SCHEDULING: &str = "spec.scheduling";

@@ -4,14 +4,12 @@ use crate::cells::count_at;
 use crate::feature_gates::FeatureGates;
 use crate::fields::{definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
-use crate::strategy::pod_template::{self, default_template, names_and_images};
+use crate::strategy::pod_template::{self, POD_SPEC, default_template, names_and_images};
 use pintle_meta::Value;
 use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
 const TEMPLATE_LABELS: [&str; 4] = ["spec", "template", "metadata", "labels"];
-/// Path of the pod spec.
-const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 
 /// core ReplicationController.
 #[derive(Debug, Default)]

@@ -3,7 +3,7 @@
 use super::validate_typed_reference;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::addresses::{load_balancer_warnings, validate_legacy_ip};
-use crate::validation::field_rules::required;
+use crate::validation::field_rules::{matches_rule, required};
 use pintle_meta::names::{self, NameRule};
 use pintle_meta::net::parse_ip;
 use pintle_meta::{FieldError, Value};
@@ -165,8 +165,7 @@ fn validate_ingress_tls(entries: &FieldValue<'_>, old: Option<&FieldValue<'_>>, 
             errors.extend(host.each_invalid(host_errors(host.text())));
         }
         if !allow_invalid_secret_name {
-            let secret = entry.get("secretName");
-            errors.extend(secret.each_invalid(secret_name_errors(secret.text())));
+            matches_rule(&entry.get("secretName"), secret_name_errors, errors);
         }
     }
 }

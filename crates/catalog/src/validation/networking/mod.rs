@@ -6,6 +6,7 @@ mod ip_address;
 mod network_policy;
 mod service_cidr;
 
+use super::declarative::optional_name;
 use super::field_rules::required_name;
 use pintle_meta::names;
 use pintle_schema::Validation;
@@ -27,10 +28,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
 ///
 /// Upstream: networking.validateIngressTypedLocalObjectReference
 fn validate_typed_reference(reference: &FieldValue<'_>, errors: &mut ErrorList) {
-    let group = reference.get("apiGroup");
-    if group.is_set() {
-        errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
-    }
+    optional_name(&reference.get("apiGroup"), names::dns1123_subdomain, errors);
     required_name(&reference.get("kind"), names::path_segment_name, errors);
     required_name(&reference.get("name"), names::path_segment_name, errors);
 }

@@ -5,6 +5,7 @@ use super::names::{validate_label, validate_pool_name, validate_uid};
 use super::requests::{validate_device_claim, validate_raw_extension};
 use super::{by_itself, validate_set};
 use crate::feature_gates::FeatureGates;
+use crate::validation::field_rules::required;
 use crate::validation::pod::{validate_csi_driver_name, validate_template_object_meta};
 use pintle_meta::{FieldError, Object, Value, names};
 use pintle_schema::Lookup;
@@ -121,10 +122,7 @@ fn by_uid(consumer: &Value) -> &str {
 
 fn validate_consumer_reference(consumer: &FieldValue<'_>, errors: &mut ErrorList) {
     for member in ["resource", "name", "uid"] {
-        let field = consumer.get(member);
-        if field.is_empty() {
-            errors.push(field.required(""));
-        }
+        required(&consumer.get(member), errors);
     }
 }
 

@@ -1,5 +1,6 @@
 //! CSIStorageCapacity. Its topology and storage class are immutable.
 
+use crate::validation::field_rules::matches_rule;
 use crate::validation::node_labels;
 use crate::validation::selectors;
 use pintle_meta::names;
@@ -46,8 +47,7 @@ fn validate_csi_storage_capacity(
     validate_object_meta(object, ctx, errors);
     validate_label_selector(&object.get("nodeTopology"), allow_invalid_label_values, errors);
 
-    let class = object.get("storageClassName");
-    errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
+    matches_rule(&object.get("storageClassName"), names::dns1123_subdomain, errors);
 
     let capacity = object.get("capacity");
     if capacity.is_set() {

@@ -1,6 +1,7 @@
 //! VolumeAttachment. Its spec is immutable.
 
 use crate::validation::core::validate_inline_volume_spec;
+use crate::validation::field_rules::matches_rule;
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{UngatedChange, names};
 use pintle_schema::validation::{
@@ -53,8 +54,7 @@ fn validate_volume_attachment(
         validate_csi_driver_name(&attacher, errors);
     }
     validate_volume_attachment_source(&spec.get("source"), errors);
-    let node_name = spec.get("nodeName");
-    errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
+    matches_rule(&spec.get("nodeName"), names::dns1123_subdomain, errors);
 
     validate_volume_attachment_status(&object.get("status"), errors);
 

@@ -3,7 +3,7 @@
 use super::indexes;
 use crate::validation::apps::non_negative_each;
 use crate::validation::declarative::forbid_change;
-use crate::validation::field_rules::optional_enum;
+use crate::validation::field_rules::{matches_rule, optional_enum};
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
@@ -228,8 +228,7 @@ fn validate_rule(
         errors.push(conditions.too_many(CONDITIONS_MAX));
     }
     for condition in conditions.items() {
-        let ty = condition.get("type");
-        errors.extend(ty.each_invalid(names::qualified_name(ty.text())));
+        matches_rule(&condition.get("type"), names::qualified_name, errors);
         required_enum(&condition.get("status"), &STATUSES, errors);
     }
 

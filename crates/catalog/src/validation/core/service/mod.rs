@@ -15,6 +15,7 @@ use crate::validation::addresses::{
     cidr_warnings, ip_warning, load_balancer_warnings, validate_endpoint_ip, validate_legacy_ip,
 };
 use crate::validation::core::endpoints::validate_protocol;
+use crate::validation::declarative::optional_name;
 use crate::validation::field_rules::optional_enum;
 use pintle_meta::{Map, Value, names};
 use pintle_schema::Lookup;
@@ -252,10 +253,7 @@ fn validate_service_port(port: &FieldValue<'_>, errors: &mut ErrorList) {
     };
     errors.extend(target_port.each_invalid(messages));
 
-    let app_protocol = port.get("appProtocol");
-    if app_protocol.is_set() {
-        errors.extend(app_protocol.each_invalid(names::qualified_name(app_protocol.text())));
-    }
+    optional_name(&port.get("appProtocol"), names::qualified_name, errors);
 }
 
 /// Node ports and service ports are unique with their protocol.
