@@ -1,7 +1,7 @@
 //! Simulated machine: starts, pauses and kills its member, loses power, and has its own clocks.
 //!
-//! Kills a simulated member at a crash point. A member can't be stopped in the middle of a function, so its disk is
-//! copied there, and every later write fails. It acknowledges nothing more until it is killed after the step.
+//! A member can't be stopped in the middle of a function, so at a crash point its disk is copied, and every later
+//! write fails. It acknowledges nothing more until it is killed after the step.
 
 mod options;
 

@@ -1,8 +1,8 @@
 //! Faults of API servers, and of their connections to storage. If the server that runs the controllers dies, another
 //! one must take over.
 //!
-//! One API server gets more than its share of the connections, and hands some over. It begins with the oldest, which
-//! carry the requests and watches of the workload.
+//! In a handover, one API server gets more than its share of the connections, and hands some over. It begins with the
+//! oldest, which carry the requests and watches of the workload.
 
 use super::api::{Api, CONFIG_MAPS, Response, config_map};
 use super::plane::ControlPlane;

@@ -1,6 +1,6 @@
 //! Crashes at named points in the code of a member (`PINTLE_CRASH_AT`), and the work that leads to each point.
 //!
-//! Snapshots that a leader must send, because it has purged the entries that a follower lacks.
+//! Some of that work makes a leader send a snapshot, because it has purged the entries that a follower lacks.
 
 use super::Nemesis;
 use super::disks::within;

@@ -1,7 +1,7 @@
 //! What admission plugins can look up besides the request, and how they report what is not a rejection.
 //!
-//! Authorization checks of admission plugins. Plugins are synchronous, so a check without a result interrupts
-//! them: it is evaluated, and the plugins run again.
+//! Plugins are synchronous, so an authorization check without a result interrupts them: it is evaluated, and the
+//! plugins run again.
 
 use super::{Rejection, WatchedResource};
 use futures_util::future::BoxFuture;

@@ -1,6 +1,6 @@
 //! A profile: stacks of function names, each with its values.
 //!
-//! Function names of addresses, from the symbol table of this program's ELF file.
+//! The function names of addresses come from the symbol table of this program's ELF file.
 //!
 //! `backtrace` prefers debug information, in which this program has only short names such as `poll`. It is left with
 //! the shared libraries, and with other systems than Linux.

@@ -1,7 +1,7 @@
 //! One run: the workload of `pintle-guarantees` while each API server is replaced, then its checks.
 //!
-//! The connection of the workload to the load balancer. It behaves like client-go: it reconnects, and repeats a
-//! request that no server has processed or that got a Retry-After header.
+//! The connection of the workload to the load balancer behaves like client-go: it reconnects, and repeats a request
+//! that no server has processed or that got a Retry-After header.
 //!
 //! It also holds back each request but watches until the test allows it. So a run is the same amount of work on a
 //! fast and on a slow machine.

@@ -1,7 +1,7 @@
 //! Requests about one object. Each write is a variant of the same valid object, so that one that is rejected does not
 //! spoil the following ones.
 //!
-//! Patches that turn one object into another, with random additions that only their format has.
+//! Patches turn one object into another, with random additions that only their format has.
 
 use super::openapi::Resource;
 use super::values::{Change, Values};

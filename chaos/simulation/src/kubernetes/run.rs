@@ -1,6 +1,6 @@
 //! The phases of a seed: start, faults under the workload, recovery, and the checks.
 //!
-//! The last check of a run: each watch cache ends with exactly the objects that storage has. The workload can't check
+//! The last check is that each watch cache ends with exactly the objects that storage has. The workload can't check
 //! that, because it does not see storage.
 
 use super::api_server::ApiServer;

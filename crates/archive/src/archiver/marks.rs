@@ -1,9 +1,9 @@
 //! Times of revisions. Storage records none, and the time of receipt is late while the archiver catches up. So it
 //! reads the current revision regularly, also while the bucket is down.
 //!
-//! The clock of an archiver. The wall clock can jump, so the archiver measures all times with the monotonic clock.
-//! Only when it writes a segment does it turn them into wall clock times, with one offset for the whole segment. A
-//! change of that offset is a jump, which the manifest records.
+//! The wall clock can jump, so the archiver measures all times with the monotonic clock. Only when it writes a
+//! segment does it turn them into wall clock times, with one offset for the whole segment. A change of that offset is
+//! a jump, which the manifest records.
 
 use super::Archiver;
 use crate::error::Result;

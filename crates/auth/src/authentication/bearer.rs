@@ -2,8 +2,7 @@
 //!
 //! Upstream: bearertoken.AuthenticateRequest
 //!
-//! Bearer tokens in WebSocket subprotocols, for browsers, which can't set an `Authorization` header. The
-//! client offers the token as an extra subprotocol.
+//! Browsers can't set that header for a WebSocket, so they offer the token as an extra subprotocol.
 //!
 //! Upstream: websocket.ProtocolAuthenticator
 

@@ -1,7 +1,7 @@
 //! Static token file (`--token-auth-file`): CSV records of `token,user,uid,"group1,group2"`.
 //!
-//! The CSV reader that behaves like Go's `encoding/csv` with `FieldsPerRecord = -1`: white space is part of a field,
-//! empty lines are skipped, a misplaced quote is an error, and records may differ in length.
+//! The CSV reader behaves like Go's `encoding/csv` with `FieldsPerRecord = -1`: white space is part of a field, empty
+//! lines are skipped, a misplaced quote is an error, and records may differ in length.
 //!
 //! Upstream: tokenfile.NewCSV
 

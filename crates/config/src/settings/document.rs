@@ -1,8 +1,8 @@
 //! Configuration files in the format of Kubernetes objects. For most kinds, unknown and duplicate fields are
 //! errors.
 //!
-//! Parts of configuration files that have no effect. None is dropped silently: it is an error, or a warning
-//! in the log. Warnings name lines and fields, never values, which may be secrets.
+//! A part of a file that has no effect is never dropped silently: it is an error, or a warning in the log. Warnings
+//! name lines and fields, never values, which may be secrets.
 
 use pintle_meta::{GroupVersion, Value};
 use pintle_schema::decode::{self, Decoded};

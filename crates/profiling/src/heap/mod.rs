@@ -1,6 +1,6 @@
 //! Heap profiles: the live allocations that jemalloc has sampled.
 //!
-//! Parser of jemalloc's heap dumps (`man jemalloc`, "Heap profile format").
+//! They are parsed from its heap dumps (`man jemalloc`, "Heap profile format"):
 //!
 //! ```text
 //! heap_v2/2097152              mean distance between two samples, in bytes

@@ -5,8 +5,8 @@
 //! discovery, which needs `--peer-ca-file`. `background/membership/peers` keeps both current;
 //! `request/route/peers` proxies or rejects requests.
 //!
-//! Names of what a server serves: `apps`, `apps/v1`, `apps/v1/deployments` and `apps/v1/deployments/scale`. The core
-//! group is empty, as in `/v1/pods`.
+//! What a server serves has names such as `apps`, `apps/v1`, `apps/v1/deployments` and `apps/v1/deployments/scale`.
+//! The core group is empty, as in `/v1/pods`.
 //!
 //! A server publishes them as one word for each version: `apps/v1:deployments,deployments/scale`. Servers of all
 //! releases read that text, so its format must not change.

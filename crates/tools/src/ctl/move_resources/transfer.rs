@@ -1,7 +1,7 @@
 //! The steps of a move. Each can be repeated, and only the last one deletes objects.
 //!
-//! Custom resources: API servers find them by a [record](pintle_catalog::storage_keys::placement_keys) in the main cluster, which
-//! the move writes or deletes. So one of the two clusters must be the main one.
+//! API servers find custom resources by a [record](pintle_catalog::storage_keys::placement_keys) in the main cluster,
+//! which the move writes or deletes. So one of the two clusters must be the main one.
 
 use super::checks::Revisions;
 use super::copy::{Copier, Moved, OBJECTS_PER_TXN, PAGE_SIZE, count};

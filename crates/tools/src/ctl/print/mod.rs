@@ -1,6 +1,6 @@
 //! Output formats of etcdctl, so that scripts which parse its output keep working.
 //!
-//! `-w fields`: one line `"Name" : value` per field, as printed by etcdctl.
+//! For example, `-w fields` prints one line `"Name" : value` per field.
 
 mod key_value;
 mod table;
