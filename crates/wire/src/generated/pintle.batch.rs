@@ -49,218 +49,46 @@ pub struct Failure {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Marker {}
 pub mod batch_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
-    use tonic::codegen::*;
+    use crate::service::prelude::*;
+    pub type BatchClient<T> = Client<T, BatchMethods>;
     #[derive(Debug, Clone)]
-    pub struct BatchClient<T> {
-        inner: tonic::client::Grpc<T>,
-    }
+    pub struct BatchMethods;
     impl<T> BatchClient<T>
     where
-        T: tonic::client::GrpcService<tonic::body::Body>,
+        T: GrpcService<tonic::body::Body>,
         T::Error: Into<StdError>,
-        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
-        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+        T::ResponseBody: Body<Data = Bytes> + Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + Send,
     {
-        pub fn new(inner: T) -> Self {
-            let inner = tonic::client::Grpc::new(inner);
-            Self { inner }
-        }
-        pub fn with_origin(inner: T, origin: Uri) -> Self {
-            let inner = tonic::client::Grpc::with_origin(inner, origin);
-            Self { inner }
-        }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> BatchClient<InterceptedService<T, F>>
-        where
-            F: tonic::service::Interceptor,
-            T::ResponseBody: Default,
-            T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
-                >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
-        {
-            BatchClient::new(InterceptedService::new(inner, interceptor))
-        }
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.send_compressed(encoding);
-            self
-        }
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.accept_compressed(encoding);
-            self
-        }
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_decoding_message_size(limit);
-            self
-        }
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_encoding_message_size(limit);
-            self
-        }
         pub async fn calls(
             &mut self,
-            request: impl tonic::IntoStreamingRequest<Message = super::CallRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::CallResponse>>, tonic::Status>
-        {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
-            let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/pintle.batch.Batch/Calls");
-            let mut req = request.into_streaming_request();
-            req.extensions_mut().insert(GrpcMethod::new("pintle.batch.Batch", "Calls"));
-            self.inner.streaming(req, path, codec).await
+            request: impl IntoStreamingRequest<Message = super::CallRequest>,
+        ) -> Reply<Streaming<super::CallResponse>> {
+            self.grpc.ready().await.map_err(not_ready)?;
+            let path = PathAndQuery::from_static("/pintle.batch.Batch/Calls");
+            self.grpc.streaming(request.into_streaming_request(), path, SizedCodec::default()).await
         }
     }
 }
 pub mod batch_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::*;
+    use crate::service::prelude::*;
     #[async_trait]
-    pub trait Batch: std::marker::Send + std::marker::Sync + 'static {
-        type CallsStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::CallResponse, tonic::Status>,
-            > + std::marker::Send
-            + 'static;
-        async fn calls(
-            &self,
-            request: tonic::Request<tonic::Streaming<super::CallRequest>>,
-        ) -> std::result::Result<tonic::Response<Self::CallsStream>, tonic::Status>;
+    pub trait Batch: Send + Sync + 'static {
+        type CallsStream: Stream<Item = Result<super::CallResponse, Status>> + Send + 'static;
+        async fn calls(&self, request: Request<Streaming<super::CallRequest>>) -> Reply<Self::CallsStream>;
     }
+    pub type BatchServer<T> = Server<T, BatchRouter>;
     #[derive(Debug)]
-    pub struct BatchServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> BatchServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for BatchServer<T>
-    where
-        T: Batch,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
+    pub struct BatchRouter;
+    impl<T: Batch> Router<T> for BatchRouter {
+        const SERVICE: &'static str = "pintle.batch.Batch";
+        fn route(server: &Server<T, Self>, request: http::Request<impl RequestBody>) -> ResponseFuture {
+            match request.uri().path() {
                 "/pintle.batch.Batch/Calls" => {
-                    #[allow(non_camel_case_types)]
-                    struct CallsSvc<T: Batch>(pub Arc<T>);
-                    impl<T: Batch> tonic::server::StreamingService<super::CallRequest> for CallsSvc<T> {
-                        type Response = super::CallResponse;
-                        type ResponseStream = T::CallsStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<tonic::Streaming<super::CallRequest>>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Batch>::calls(&inner, request).await };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CallsSvc(inner);
-                        let codec = crate::codec::SizedCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    server.bidi_stream(request, |service, request| service.calls(request))
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => unknown_method(),
             }
         }
-    }
-    impl<T> Clone for BatchServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    pub const SERVICE_NAME: &str = "pintle.batch.Batch";
-    impl<T> tonic::server::NamedService for BatchServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
     }
 }
