@@ -118,7 +118,7 @@ async fn watch_prints_the_same_as_etcdctl() {
         let mut ours = tokio::process::Command::new(pintle());
         ours.args(["ctl", "--endpoints", &plan.clients[0]]).args(words(&line));
         let mut ours = RunningProgram::start(ours);
-        let mut theirs = RunningProgram::start(etcdctl_command(&plan, &words(&line)));
+        let mut theirs = RunningProgram::start(command_for_cluster(&plan, &words(&line)));
 
         // The last key as text, in hexadecimal, and in base64.
         let is_last =
@@ -154,7 +154,7 @@ async fn conflicting_flags_are_rejected() {
 }
 
 /// Command of etcdctl for a cluster.
-pub(crate) fn etcdctl_command(plan: &Plan, words: &[&str]) -> Command {
+fn command_for_cluster(plan: &Plan, words: &[&str]) -> Command {
     let mut command = etcdctl_command();
     command.args(["--endpoints", &plan.clients.join(",")]);
     command.args(timeout_flags(words)).args(words);
@@ -162,8 +162,8 @@ pub(crate) fn etcdctl_command(plan: &Plan, words: &[&str]) -> Command {
 }
 
 /// Runs such a command.
-pub(crate) async fn run_etcdctl(plan: &Plan, words: &[&str]) -> ProgramOutput {
-    program::run(etcdctl_command(plan, words), "", Duration::from_secs(120)).await
+async fn run_etcdctl(plan: &Plan, words: &[&str]) -> ProgramOutput {
+    program::run(command_for_cluster(plan, words), "", Duration::from_secs(120)).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

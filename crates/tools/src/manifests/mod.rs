@@ -7,19 +7,17 @@
 
 mod documents;
 mod download;
+mod error;
 mod kustomization;
 mod sources;
 
+pub(crate) use error::ManifestError;
+
 use bytes::Bytes;
-use download::DownloadError;
 use pintle_command::terminal::printable_json;
-use pintle_meta::value::{ParseError, to_json};
+use pintle_meta::value::to_json;
 use pintle_meta::{Object, Value};
-use pintle_schema::yaml::YamlError;
-use sources::{DEPTH_MAX, SOURCE_BYTES_MAX};
-use std::io;
-use std::path::{Path, PathBuf};
-use std::process::ExitStatus;
+use std::path::PathBuf;
 
 /// Position of a kind in the order of creation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,43 +119,3 @@ pub(crate) fn request_body(object: &Value) -> Bytes {
 
 #[cfg(test)]
 mod tests;
-
-/// Why manifests can't be read. Each text starts with the name of the source.
-#[derive(Debug, thiserror::Error)]
-pub enum ManifestError {
-    #[error("{name}: {source}")]
-    Unreadable { name: String, source: io::Error },
-    #[error("{0}: larger than {max} MiB", max = SOURCE_BYTES_MAX >> 20)]
-    TooLarge(String),
-    #[error("{0}: more than {DEPTH_MAX} levels of directories or kustomizations; is there a cycle?")]
-    TooDeep(PathBuf),
-    #[error("{0}: no objects found; manifests in a directory are named *.yaml, *.yml or *.json")]
-    NoObjects(String),
-    #[error("{url}: {source}")]
-    Download { url: String, source: DownloadError },
-    #[error("{directory}: `{program}` can't build the kustomization ({status}); its message is above")]
-    Build { directory: PathBuf, program: &'static str, status: ExitStatus },
-    #[error("{file}: `{field}` must be a list of paths")]
-    InvalidResources { file: PathBuf, field: &'static str },
-    #[error("{0}: it has remote resources; install kubectl or kustomize, which download them")]
-    RemoteResource(PathBuf),
-    #[error("{name}: {source}")]
-    Yaml { name: String, source: YamlError },
-    #[error("{location}: json: {source}")]
-    Json { location: String, source: ParseError },
-    /// A text that starts with `{`, as both formats may.
-    #[error("{name}: neither JSON nor YAML\n  json: {json}\n  {yaml}")]
-    NeitherJsonNorYaml { name: String, json: serde_json::Error, yaml: YamlError },
-    #[error("{0}: expected an object with apiVersion and kind; several go into the `items` of a List")]
-    NotAnObject(String),
-    #[error("{0}: metadata.name is not a string; put it in quotes")]
-    NameIsNoString(String),
-    #[error("{location}: the object has no {field}")]
-    MissingField { location: String, field: &'static str },
-}
-
-impl ManifestError {
-    fn file(path: &Path, source: io::Error) -> ManifestError {
-        ManifestError::Unreadable { name: path.display().to_string(), source }
-    }
-}

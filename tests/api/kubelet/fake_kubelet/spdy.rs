@@ -99,7 +99,7 @@ async fn listen(
 /// Stream ID, and data for the client; no data ends the stream.
 type StreamData = (u32, Vec<u8>);
 
-pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
+pub(super) async fn forward_ports<S: AsyncRead + AsyncWrite + Send>(io: S) {
     let (from, to) = split(io);
     let mut reader = Reader::new(from);
     let mut writer = Writer::new(to);

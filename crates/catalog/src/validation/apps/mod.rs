@@ -216,31 +216,6 @@ pub(super) fn template_warnings(
     }
 }
 
-#[cfg(test)]
-pub(super) mod tests {
-    use super::*;
-    use pintle_testkit::json_text;
-
-    /// An object with a selector and a template that fit, and `more` in its spec.
-    pub(in crate::validation) fn with_pods(more: &str) -> String {
-        json_text!({"spec": {
-            "selector": {"matchLabels": {"a": "b"}},
-            "template": {
-                "metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}
-            },
-            ..more
-        }})
-    }
-
-    #[test]
-    fn parses_numbers_and_percentages() {
-        for (text, wanted) in [("5", 5), ("-5", -5), ("abc", 0), ("", 0), ("99999999999999999999", i64::MAX)]
-        {
-            assert_eq!(parse_saturating(text), wanted, "{text:?}");
-        }
-    }
-}
-
 /// Deployment: not both limits are 0.
 ///
 /// Upstream: apps.ValidateRollingUpdateDeployment
@@ -287,5 +262,30 @@ fn validate_rolling_update_stateful_set(update: &FieldValue<'_>, errors: &mut Er
             errors.push(max_unavailable.invalid("cannot be 0"));
         }
         at_most_100_percent(&max_unavailable, errors);
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use pintle_testkit::json_text;
+
+    /// An object with a selector and a template that fit, and `more` in its spec.
+    pub(in crate::validation) fn with_pods(more: &str) -> String {
+        json_text!({"spec": {
+            "selector": {"matchLabels": {"a": "b"}},
+            "template": {
+                "metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}
+            },
+            ..more
+        }})
+    }
+
+    #[test]
+    fn parses_numbers_and_percentages() {
+        for (text, wanted) in [("5", 5), ("-5", -5), ("abc", 0), ("", 0), ("99999999999999999999", i64::MAX)]
+        {
+            assert_eq!(parse_saturating(text), wanted, "{text:?}");
+        }
     }
 }
