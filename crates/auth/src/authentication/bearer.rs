@@ -97,21 +97,18 @@ mod tests {
             headers.insert("connection", HeaderValue::from_static("Upgrade"));
             headers.insert("upgrade", HeaderValue::from_static(upgrade));
             headers.insert("sec-websocket-protocol", protocols.parse().unwrap());
-            super::token(&headers).map_err(|rejected| rejected.to_string())
+            websocket_token(&headers).map_err(|rejected| rejected.to_string())
         };
 
-        assert_eq!(
-            websocket_token("websocket", format!("{good}, v4.channel.k8s.io")),
-            Ok(Some("a-token".to_owned()))
-        );
-        assert_eq!(websocket_token("websocket", format!("{empty}, v4.channel.k8s.io")), Ok(None));
-        assert_eq!(websocket_token("websocket", "v4.channel.k8s.io".to_owned()), Ok(None));
-        assert_eq!(websocket_token("SPDY/3.1", format!("{good}, v4.channel.k8s.io")), Ok(None));
+        assert_eq!(token("websocket", format!("{good}, v4.channel.k8s.io")), Ok(Some("a-token".to_owned())));
+        assert_eq!(token("websocket", format!("{empty}, v4.channel.k8s.io")), Ok(None));
+        assert_eq!(token("websocket", "v4.channel.k8s.io".to_owned()), Ok(None));
+        assert_eq!(token("SPDY/3.1", format!("{good}, v4.channel.k8s.io")), Ok(None));
 
         for rejected in
             [good.clone(), format!("{binary}, x"), format!("{good}, {good}, x"), format!("{good}=, x")]
         {
-            assert!(websocket_token("websocket", rejected.clone()).is_err(), "{rejected}");
+            assert!(token("websocket", rejected.clone()).is_err(), "{rejected}");
         }
     }
 }

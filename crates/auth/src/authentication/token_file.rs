@@ -339,7 +339,7 @@ mod tests {
         }
     }
 
-    fn read(text: &str) -> Result<Vec<Vec<String>>, String> {
+    fn read_records(text: &str) -> Result<Vec<Vec<String>>, String> {
         let strings = |record: Vec<Vec<u8>>| {
             record.into_iter().map(|field| String::from_utf8(field).unwrap()).collect::<Vec<_>>()
         };
@@ -367,10 +367,10 @@ mod tests {
         ];
 
         for (text, records) in cases {
-            assert_eq!(read(text).unwrap(), records, "{text:?}");
+            assert_eq!(read_records(text).unwrap(), records, "{text:?}");
         }
 
-        assert_eq!(read(""), Ok(vec![]));
+        assert_eq!(read_records(""), Ok(vec![]));
     }
 
     #[test]
@@ -384,7 +384,7 @@ mod tests {
             ("\"a\nb", "line 2, column 2", QUOTE),
             ("a,\"", "line 1, column 4", QUOTE),
         ] {
-            assert_eq!(read(text), Err(format!("parse error on {location}: {problem}")), "{text:?}");
+            assert_eq!(read_records(text), Err(format!("parse error on {location}: {problem}")), "{text:?}");
         }
     }
 }

@@ -292,7 +292,7 @@ fn kept_text_equals_parsed_and_printed_fields() {
 fn reconciles_sets_with_current_schema() {
     let set = |text: &str| fields_v1::from_document(&parse(text.as_bytes()).unwrap()).unwrap();
     let reconciled = |text: &str| {
-        let reconciled = reconcile::reconcile(&set(text), &kind())?;
+        let reconciled = change::reconcile(&set(text), &kind())?;
         Some(String::from_utf8(to_json(&fields_v1::to_document(&reconciled))).unwrap())
     };
 
