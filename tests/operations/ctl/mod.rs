@@ -4,10 +4,8 @@
 mod backups;
 mod certs;
 mod checks;
-mod etcdctl;
 mod incomplete;
 mod keys;
 mod members;
 mod purge;
-mod rotation;
 mod tenants;

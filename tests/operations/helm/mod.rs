@@ -4,14 +4,12 @@
 #[cfg(target_os = "linux")]
 mod archive;
 mod backups;
-mod certificates;
 mod cli;
 mod cluster;
 mod compatibility;
 mod controllers;
 mod events;
 mod installation;
-mod notes;
 mod options;
 mod pods;
 mod release;

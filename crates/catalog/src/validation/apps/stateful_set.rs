@@ -1,11 +1,12 @@
 //! StatefulSet.
 
 use super::{
-    each_at_most, non_negative_each, rolling_update, template_warnings, validate_collision_count,
-    validate_matches_template, validate_required_selector, validate_restart_always,
+    each_at_most, non_negative_each, template_warnings, validate_collision_count, validate_matches_template,
+    validate_required_selector, validate_restart_always, validate_rolling_update_stateful_set,
 };
 use crate::feature_gates::Gate;
 use crate::validation::core::{claim_warnings, validate_persistent_volume_claim_spec};
+use crate::validation::field_rules::validate_enum;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::{LabelSelector, UngatedChange, Value, names};
 use pintle_schema::Lookup;
@@ -157,7 +158,7 @@ fn validate_update_strategy(strategy: &FieldValue<'_>, allows_recreate: bool, er
         "" => errors.push(strategy.required("")),
         "RollingUpdate" => {
             if rolling_update.is_set() {
-                rolling_update::validate_rolling_update_stateful_set(&rolling_update, errors);
+                validate_rolling_update_stateful_set(&rolling_update, errors);
             }
         }
         ty if ty == "OnDelete" || (ty == "Recreate" && allows_recreate) => {
@@ -178,9 +179,7 @@ fn validate_retention_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
         return;
     }
     for when in [policy.get("whenDeleted"), policy.get("whenScaled")] {
-        if !matches!(when.text(), "Retain" | "Delete") {
-            errors.push(when.not_supported(&["Retain", "Delete"]));
-        }
+        validate_enum(&when, &["Retain", "Delete"], errors);
     }
 }
 

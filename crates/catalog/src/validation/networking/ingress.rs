@@ -3,6 +3,7 @@
 use super::validate_typed_reference;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::addresses::{load_balancer_warnings, validate_legacy_ip};
+use crate::validation::field_rules::{matches_rule, required};
 use pintle_meta::names::{self, NameRule};
 use pintle_meta::net::parse_ip;
 use pintle_meta::{FieldError, Value};
@@ -164,8 +165,7 @@ fn validate_ingress_tls(entries: &FieldValue<'_>, old: Option<&FieldValue<'_>>, 
             errors.extend(host.each_invalid(host_errors(host.text())));
         }
         if !allow_invalid_secret_name {
-            let secret = entry.get("secretName");
-            errors.extend(secret.each_invalid(secret_name_errors(secret.text())));
+            matches_rule(&entry.get("secretName"), secret_name_errors, errors);
         }
     }
 }
@@ -215,9 +215,7 @@ fn validate_ingress_rule_value(rule: &FieldValue<'_>, service_name_rule: NameRul
     }
 
     let paths = http.get("paths");
-    if paths.is_empty() {
-        errors.push(paths.required(""));
-    }
+    required(&paths, errors);
     paths.items().for_each(|path| validate_http_ingress_path(&path, service_name_rule, errors));
 }
 
