@@ -4,7 +4,7 @@
 //! cli --> dev (certificates, kubeconfig) --+
 //!     \-> apiserver <-- flags, options ----+--> server --> backend
 //!     \-> storage
-//!     \-> preflight
+//!     \-> preflight, envtest
 //!     \-> ctl, encryption, history, revert, top, trace, undelete    in `pintle-tools`
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
@@ -14,6 +14,7 @@ mod backend;
 mod child;
 mod cli;
 mod dev;
+mod envtest;
 mod flags;
 mod log_filter;
 mod log_output;
@@ -61,6 +62,7 @@ fn run(command: CliCommand) -> Result<(), Failure> {
     match command {
         CliCommand::Print(text) => terminal::print(&text),
         CliCommand::Dev(args) => dev::run(&args),
+        CliCommand::Envtest(args) => envtest::run(&args),
         CliCommand::Apiserver(flags) => apiserver::run(&flags),
         CliCommand::Preflight(args) => preflight::run(&args),
         CliCommand::Storage(args) => storage::run(&args),

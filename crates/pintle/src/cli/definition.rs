@@ -3,6 +3,7 @@
 
 use super::completion::{self, CompletionArgs};
 use crate::dev::{self, DevArgs};
+use crate::envtest::{self, EnvtestArgs};
 use crate::flags::{self, FlagTable};
 use crate::preflight::{self, PreflightArgs};
 use crate::storage::{self, StorageArgs};
@@ -48,11 +49,14 @@ pub(super) fn command(flags: &FlagTable) -> Command {
         .subcommands(subcommands(flags))
 }
 
-fn subcommands(flags: &FlagTable) -> [Command; 13] {
+fn subcommands(flags: &FlagTable) -> [Command; 14] {
     [
         subcommand::<DevArgs>("dev")
             .about("Run a development server with generated certificates and kubeconfig")
             .after_help(dev::EXAMPLES),
+        subcommand::<EnvtestArgs>("envtest")
+            .about("Create a directory for KUBEBUILDER_ASSETS, with which envtest runs Pintle, and print its path")
+            .after_help(envtest::EXAMPLES),
         flags::command(flags),
         subcommand::<PreflightArgs>("preflight")
             .about(

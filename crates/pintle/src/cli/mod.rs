@@ -7,6 +7,7 @@ mod reference;
 
 use crate::child;
 use crate::dev::DevArgs;
+use crate::envtest::EnvtestArgs;
 use crate::flags::{self, FlagTable, FlagValues};
 use crate::options::kubernetes_version;
 use crate::preflight::PreflightArgs;
@@ -35,6 +36,8 @@ pub(crate) enum CliCommand {
     Print(String),
     /// `pintle dev`.
     Dev(DevArgs),
+    /// `pintle envtest`.
+    Envtest(EnvtestArgs),
     /// `pintle apiserver`, or `kube-apiserver`.
     Apiserver(FlagValues),
     /// `pintle preflight`.
@@ -132,7 +135,8 @@ fn of_matches(
 ) -> Result<CliCommand, Failure> {
     Ok(match matches.subcommand() {
         Some(("dev", matches)) => CliCommand::Dev(args(matches)?),
-        Some(("apiserver", matches)) => apiserver(FlagValues::read(flags, matches)?),
+        Some(("envtest", matches)) => CliCommand::Envtest(args(matches)?),
+        Some(("apiserver", matches)) => apiserver(FlagValues::read(flags, matches)?)?,
         Some(("preflight", matches)) => CliCommand::Preflight(args(matches)?),
         Some(("storage", matches)) => {
             let mut args: StorageArgs = args(matches)?;
@@ -158,17 +162,19 @@ fn args<A: FromArgMatches>(matches: &ArgMatches) -> Result<A, Failure> {
 }
 
 /// `pintle apiserver --version` prints the same as kube-apiserver.
-fn apiserver(mut values: FlagValues) -> CliCommand {
+fn apiserver(mut values: FlagValues) -> Result<CliCommand, Failure> {
     values.version_variable = std::env::var(KubernetesVersion::VARIABLE).ok().filter(|text| !text.is_empty());
+    // A test suite can't pass the flag if it must also run on kube-apiserver, which would reject it.
+    values.read_bool_variable("controllers", "PINTLE_CONTROLLERS")?;
 
-    match values.text("version") {
+    Ok(match values.text("version") {
         "" | "false" | "0" | "f" | "F" | "FALSE" | "False" => CliCommand::Apiserver(values),
         _ => {
             // The warnings are for the log of a server.
             let effective = kubernetes_version::read(&values, &mut Vec::new());
             CliCommand::Print(format!("Kubernetes {}\n", effective.emulation.release()))
         }
-    }
+    })
 }
 
 /// clap returns help and version texts as errors.

@@ -36,6 +36,14 @@ pub(crate) enum FlagError {
         /// Description of valid values.
         expected: &'static str,
     },
+    /// An environment variable of a boolean flag that can't be parsed.
+    #[error("invalid value {} in {variable}: expected true or false", go_quote(.value))]
+    Variable {
+        /// Name of the variable.
+        variable: &'static str,
+        /// The invalid value.
+        value: String,
+    },
 }
 
 impl From<FlagError> for Failure {

@@ -57,6 +57,28 @@ impl FlagValues {
         FlagValues::read(&flags, &matches.expect("`normalize` returns only arguments that clap accepts"))
     }
 
+    /// Takes the value of a boolean flag from an environment variable, unless the flag is on the command line. An
+    /// empty variable counts as unset.
+    ///
+    /// # Errors
+    /// [`FlagError::Variable`] if the value is no boolean.
+    pub(crate) fn read_bool_variable(
+        &mut self,
+        flag: &'static str,
+        variable: &'static str,
+    ) -> Result<(), FlagError> {
+        let value = std::env::var_os(variable).unwrap_or_default().to_string_lossy().into_owned();
+        if value.is_empty() || self.has(flag) {
+            return Ok(());
+        }
+        if go_syntax::bool(&value).is_none() {
+            return Err(FlagError::Variable { variable, value });
+        }
+
+        self.values.insert(flag, vec![value]);
+        Ok(())
+    }
+
     /// Whether the flag is on the command line.
     pub(crate) fn has(&self, flag: &str) -> bool {
         self.values.contains_key(flag)

@@ -428,7 +428,8 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     (
         "controllers",
-        "Delete namespaces, collect garbage, count quotas and do other work of a controller manager, while there is none",
+        "Delete namespaces, collect garbage, count quotas and do other work of a controller manager, while there is \
+         none; without this flag, PINTLE_CONTROLLERS=true turns it on",
     ),
     (
         "root-ca-file",
