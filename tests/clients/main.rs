@@ -1,5 +1,5 @@
 //! Real clients and the development server: kubectl, kube-rs, the Python and Node.js clients, and a browser.
-//! Also servers in other languages that the API server calls.
+//! Also servers in other languages that the API server calls, and the commands of the manual.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 #![allow(clippy::disallowed_types, reason = "tests read and write documents of any shape")]
@@ -11,3 +11,4 @@ mod drill;
 mod kube_rs;
 mod kubectl;
 mod languages;
+mod manual;

@@ -67,7 +67,7 @@ async fn loaded(project: &Directory) -> String {
 }
 
 /// Puts the kubectl of the tests into `bin`.
-pub(super) async fn install_kubectl(project: &Directory) {
+pub(crate) async fn install_kubectl(project: &Directory) {
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"command -v "${KUBECTL:-kubectl}""#]);
     let found = program::run(shell, "", START_TIMEOUT).await;

@@ -1,50 +1,25 @@
-//! Commands of a page, and the output that it shows for them.
+//! Compares the output of a command with the output that a page shows for it.
 
 use super::shell::Outcome;
+use pintle_tests::manual::{Step, steps};
 use regex::Regex;
 
-/// A line with `$` in a `console` block, and the lines below it.
-pub(super) struct Step<'a> {
-    pub(super) command: &'a str,
-    shown: Vec<&'a str>,
-}
-
-/// Panics if the page has another kind of code block, whose commands nothing would run.
-pub(super) fn steps(page: &str) -> Vec<Step<'_>> {
-    let mut steps = Vec::new();
-    for block in page.split("```").skip(1).step_by(2) {
-        let lines = block.strip_prefix("console\n").expect("each code block is a console block").lines();
-
-        for line in lines {
-            match line.strip_prefix("$ ") {
-                Some(command) => steps.push(Step { command, shown: Vec::new() }),
-                None => steps.last_mut().expect("output follows a command").shown.push(line),
-            }
-        }
+/// How an outcome differs from the page. The output must have the shown lines in their order, and may have
+/// others between them. A command without shown lines must succeed.
+pub(super) fn mismatch(step: &Step, outcome: &Outcome) -> Option<String> {
+    if step.shown.is_empty() && outcome.status != 0 {
+        return Some(format!("the exit status is {}", outcome.status));
     }
 
-    assert!(!steps.is_empty(), "the page has no commands");
-    steps
-}
-
-impl Step<'_> {
-    /// How an outcome differs from the page. The output must have the shown lines in their order, and may have
-    /// others between them. A command without shown lines must succeed.
-    pub(super) fn mismatch(&self, outcome: &Outcome) -> Option<String> {
-        if self.shown.is_empty() && outcome.status != 0 {
-            return Some(format!("the exit status is {}", outcome.status));
+    let mut printed = outcome.output.lines().map(with_single_spaces);
+    for shown in &step.shown {
+        let pattern = pattern(shown);
+        let is_printed = printed.any(|line| pattern.is_match(&line));
+        if !is_printed {
+            return Some(format!("this line is missing: {shown}"));
         }
-
-        let mut printed = outcome.output.lines().map(with_single_spaces);
-        for shown in &self.shown {
-            let pattern = pattern(shown);
-            let is_printed = printed.any(|line| pattern.is_match(&line));
-            if !is_printed {
-                return Some(format!("this line is missing: {shown}"));
-            }
-        }
-        None
     }
+    None
 }
 
 /// Matches a whole line, with any text in place of `...`.
@@ -64,11 +39,11 @@ fn shown_lines_must_be_printed_in_their_order() {
     let [silent, trace] = &steps[..] else { panic!("{} steps", steps.len()) };
     let outcome = |status, output: &str| Outcome { status, output: output.to_owned() };
 
-    assert_eq!(silent.mismatch(&outcome(0, "any text")), None);
-    assert!(silent.mismatch(&outcome(1, "")).is_some());
+    assert_eq!(mismatch(silent, &outcome(0, "any text")), None);
+    assert!(mismatch(silent, &outcome(1, "")).is_some());
 
-    assert_eq!(trace.mismatch(&outcome(1, "policy    1 ms  changed\nresponse\n403")), None);
+    assert_eq!(mismatch(trace, &outcome(1, "policy    1 ms  changed\nresponse\n403")), None);
     for wrong in ["", "403\npolicy 1 ms changed", "policy 1 ms unchanged\n403", "policy 1 ms changed\n4030"] {
-        assert!(trace.mismatch(&outcome(0, wrong)).is_some(), "{wrong}");
+        assert!(mismatch(trace, &outcome(0, wrong)).is_some(), "{wrong}");
     }
 }

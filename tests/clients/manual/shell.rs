@@ -1,7 +1,9 @@
 //! The terminal of a reader: one bash, which keeps its variables, directory and jobs from command to command.
 
+use crate::dev::load::install_kubectl;
+use pintle_tests::{Directory, pintle};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
@@ -11,12 +13,12 @@ use tokio::time::timeout;
 /// Time limit for one command. It is above the timeouts of the server and its clients, whose errors tell more.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Runs each line of the input, and prints its exit status. If the test is killed, nothing is dropped, but the input
+/// Runs each command of the input, which ends with a zero byte, and prints its exit status. If the test is killed, nothing is dropped, but the input
 /// ends. Then the shell kills its process group itself.
 const LOOP: &str = r#"
 trap 'kill -KILL 0' EXIT
-while read -r line; do
-    eval "$line" < /dev/null > "$HOME/output" 2>&1
+while read -r -d '' command; do
+    eval "$command" < /dev/null > "$HOME/output" 2>&1
     echo $?
 done
 "#;
@@ -38,7 +40,12 @@ pub(super) struct Outcome {
 
 impl Shell {
     /// Starts in the root of the repository. Programs in `home/bin` come first, and all files go below `home`.
-    pub(super) fn start(home: &Path) -> Shell {
+    pub(super) async fn start(home: &Directory) -> Shell {
+        fs::create_dir(home.path().join("bin")).unwrap();
+        std::os::unix::fs::symlink(pintle(), home.path().join("bin/pintle")).unwrap();
+        install_kubectl(home).await;
+
+        let home = home.path();
         let path = format!("{}/bin:{}", home.display(), std::env::var("PATH").unwrap());
 
         let mut command = Command::new("bash");
@@ -58,7 +65,7 @@ impl Shell {
 
     /// A command that ends with `&` returns at once, and must redirect its output.
     pub(super) async fn run(&mut self, command: &str) -> Outcome {
-        self.commands.write_all(format!("{command}\n").as_bytes()).await.unwrap();
+        self.commands.write_all(format!("{command}\0").as_bytes()).await.unwrap();
 
         let status = timeout(COMMAND_TIMEOUT, self.statuses.next_line()).await;
         let status = status.unwrap_or_else(|_| panic!("timed out: {command}")).unwrap();

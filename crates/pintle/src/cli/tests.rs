@@ -2,6 +2,7 @@
 
 use super::*;
 use clap::Command;
+use std::path::PathBuf;
 
 fn parse(line: &str) -> Result<CliCommand, String> {
     read(line.split(' ').map(OsString::from)).map_err(|failure| failure.to_string())
@@ -133,6 +134,54 @@ fn examples_are_valid_command_lines() {
             panic!("{example}: {failure}");
         }
     }
+}
+
+/// The README and all pages of the manual, except the one that is generated from the parser.
+fn pages() -> Vec<PathBuf> {
+    let mut pages = vec![pintle_skip::repository().join("README.md")];
+    for directory in ["start", "install", "guides", "operations", "reference", "internals"] {
+        let entries = std::fs::read_dir(pintle_skip::repository().join("docs").join(directory)).unwrap();
+        pages.extend(entries.map(|entry| entry.unwrap().path()));
+    }
+    pages.retain(|path| path.extension().is_some_and(|suffix| suffix == "md") && !path.ends_with("flags.md"));
+    pages
+}
+
+/// The words of the call of `pintle` in a line of a code block, as a shell would pass them.
+fn pintle_call(line: &str) -> Option<Vec<&str>> {
+    // Every second part is quoted.
+    let parts = line.split(['\'', '"']).enumerate();
+    let words = parts.flat_map(|(index, part)| match index % 2 {
+        0 => part.split_whitespace().collect(),
+        _ => vec![part],
+    });
+
+    let is_prefix = |word: &&str| ["$", "sudo"].contains(word) || word.contains('=');
+    let is_end = |word: &&str| word.starts_with(['#', '|', '>', '&']) || word.starts_with("$(");
+    let words = words.skip_while(is_prefix).take_while(|word| !is_end(word)).filter(|word| *word != "...");
+    let words: Vec<&str> = words.map(|word| if word == "ID" { "8e9e05c5" } else { word }).collect();
+
+    // The output of `pintle version` is no call.
+    let is_call = matches!(words[..], ["pintle", command, ..] if !command.starts_with(char::is_numeric));
+    is_call.then_some(words)
+}
+
+#[test]
+fn commands_of_the_manual_are_valid_command_lines() {
+    let mut calls = 0;
+    let mut invalid = Vec::new();
+    for page in pages() {
+        let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ").replace("$IP", "10.0.0.1");
+        for words in text.lines().filter_map(pintle_call) {
+            calls += 1;
+            if let Err(failure) = read(words.iter().map(OsString::from)) {
+                invalid.push(format!("{}: {}\n{failure}", page.display(), words.join(" ")));
+            }
+        }
+    }
+
+    assert!(calls > 100, "only {calls} commands were found");
+    assert!(invalid.is_empty(), "{}", invalid.join("\n\n"));
 }
 
 #[test]

@@ -12,12 +12,16 @@ use crate::failure::Failure;
 const SECOND_TIER: [(&str, &[&str]); 4] = [
     ("crates/catalog/tests/growth/main.rs", &[]),
     ("crates/storage/tests/main.rs", &["etcd::"]),
-    ("tests/clients/main.rs", &["charts::", "drill::", "languages::"]),
+    (
+        "tests/clients/main.rs",
+        &["charts::", "drill::", "languages::", "manual::pages::", "manual::programs::"],
+    ),
     ("tests/operations/main.rs", &["deployment::", "etcdctl::", "helm::", "monitoring::", "peers::"]),
 ];
 
 /// Modules below those of [`SECOND_TIER`] that stay in the first tier, because no other test covers their features.
-const FIRST_TIER: [&str; 3] = ["deployment::notifications::", "etcd::tls::", "etcdctl::certificates::"];
+const FIRST_TIER: [&str; 4] =
+    ["deployment::notifications::", "etcd::tls::", "etcdctl::certificates::", "manual::pages::readme"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tier {
