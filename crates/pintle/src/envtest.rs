@@ -16,10 +16,10 @@ use std::path::{Path, PathBuf};
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   Run the tests of an operator on Pintle:
-    KUBEBUILDER_ASSETS=$(pintle envtest bin/pintle) go test ./...
+    KUBEBUILDER_ASSETS=$(pintle envtest bin/envtest) go test ./...
 
   For a suite with DownloadBinaryAssetsVersion 1.35.0 and this directory:
-    pintle envtest bin/pintle --kubernetes-version 1.35.0
+    pintle envtest bin/envtest --kubernetes-version 1.35.0
 
 With PINTLE_CONTROLLERS=true, the server of the tests also deletes namespaces and collects garbage.";
 

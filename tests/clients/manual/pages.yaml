@@ -193,7 +193,7 @@ storage:
 
 storage_cluster:
   page: docs/operations/storage-cluster.md
-  replace: {promote ee0039dc38d608d2: 'promote "$(member_id 4)"'}
+  replace: {pintle ctl member promote ee0039dc38d608d2: 'retry pintle ctl member promote "$(member_id 4)"'}
   setup: [*ports, founder b 2 && founder c 3]
   before:
     pintle ctl endpoint health: [healthy 1 && healthy 2 && healthy 3]

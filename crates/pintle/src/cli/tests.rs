@@ -157,7 +157,7 @@ fn pintle_call(line: &str) -> Option<Vec<&str>> {
     });
 
     let is_prefix = |word: &&str| ["$", "sudo"].contains(word) || word.contains('=');
-    let is_end = |word: &&str| word.starts_with(['#', '|', '>', '&']) || word.starts_with("$(");
+    let is_end = |word: &&str| word.starts_with(['#', '|', '>', '&']) || word.starts_with("$(cat");
     let words = words.skip_while(is_prefix).take_while(|word| !is_end(word)).filter(|word| *word != "...");
     let words: Vec<&str> = words.map(|word| if word == "ID" { "8e9e05c5" } else { word }).collect();
 
