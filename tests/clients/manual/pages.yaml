@@ -197,7 +197,9 @@ storage_cluster:
   setup: [*ports, founder b 2 && founder c 3]
   before:
     pintle ctl endpoint health: [healthy 1 && healthy 2 && healthy 3]
-    pintle ctl member promote: [founder d 4]
+    member promote:
+    - member d 4 --initial-cluster-state existing
+      --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380,d=http://10.0.0.4:2380
   skip: {move-resources: tests/operations/durable/several_clusters.rs runs it}
 
 top_and_trace:
