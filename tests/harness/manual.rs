@@ -99,8 +99,9 @@ fn blocks(page: &str, heading: &str) -> Vec<String> {
     let (_, rest) = text.split_once(&format!("# {heading}\n\n")).expect(heading);
 
     let section = rest.split("\n\n").take_while(|paragraph| !paragraph.starts_with('#'));
-    let code = section.filter(|paragraph| paragraph.starts_with("    "));
-    let blocks: Vec<_> = code.map(without_indentation).collect();
+    let code = all_blocks(&section.collect::<Vec<_>>().join("\n\n"));
+    let shell_code = code.iter().filter(|block| block.language == "sh");
+    let blocks: Vec<_> = shell_code.map(|block| without_indentation(&block.text)).collect();
     assert!(!blocks.is_empty(), "{heading:?} in {page} has no commands");
     blocks
 }
