@@ -11,7 +11,7 @@ use http_body::Body as _;
 use pintle_context::Received;
 use pintle_flowcontrol::priority::{Permit, Request, Schema, StreamedResponse};
 use pintle_flowcontrol::{Rejection, RequestUsage};
-use pintle_identity::User;
+use pintle_identity::{UNAUTHENTICATED, User};
 use pintle_transport::{LongRunning, Response, response};
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,8 +53,8 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
 }
 
 /// Lets the heartbeat of a node wait for the end of its round. Other requests go on at once.
-pub(super) async fn hold_heartbeat(server: &Server, received: &Received) {
-    let Some(end) = join_heartbeat_round(server, received) else { return };
+pub(super) async fn hold_heartbeat(server: &Server, received: &Received, user: &User) {
+    let Some(end) = join_heartbeat_round(server, received, user) else { return };
     metrics::counter!("pintle_held_node_heartbeats_total").increment(1);
     received.usage.held.get_or_init(|| ());
 
@@ -63,13 +63,13 @@ pub(super) async fn hold_heartbeat(server: &Server, received: &Received) {
 }
 
 /// The time until which a request is held, if it renews the Lease of a node. Leases of leader elections are in other
-/// namespaces, and are never held.
-fn join_heartbeat_round(server: &Server, received: &Received) -> Option<Instant> {
+/// namespaces, and are never held. Anonymous requests don't count, or anybody could make a small cluster's heartbeats wait.
+fn join_heartbeat_round(server: &Server, received: &Received, user: &User) -> Option<Instant> {
     let info = &received.info;
     let is_node_lease = info.namespace == "kube-node-lease"
         && info.resource == "leases"
         && info.group == "coordination.k8s.io";
-    if !is_node_lease || info.verb != "update" {
+    if !is_node_lease || info.verb != "update" || user.is_in(UNAUTHENTICATED) {
         return None;
     }
 

@@ -9,8 +9,8 @@
 //!        +-> discovery, openapi, health, version
 //! ```
 //! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome
-//! into a response. After flow control, a request moves to a request thread, where it may compute for as long as it
-//! needs.
+//! into a response. After flow control, every request but a plain read moves to a request thread, where it may compute
+//! for as long as it needs.
 
 mod browser_headers;
 mod flow_control;
@@ -118,11 +118,8 @@ async fn respond_to(
     // Stages wait for their turns inside of the guards, so that the deadline also ends that wait.
     let cpu = server.flows.cpu.request(&received.usage, &received.client.cpu);
 
-    // The heartbeats of a round share all later work, also the write of their first audit events.
-    let login = PendingLogin::new(&server.access.audit, received);
-    flow_control::hold_heartbeat(&server, login.request()).await;
-
     // Authentication comes before all expensive work, so that unauthenticated requests stay cheap.
+    let login = PendingLogin::new(&server.access.audit, received);
     let identified = {
         // Futures of stages are large: they are pinned, because each function that takes one would copy it.
         let work = pin!(authenticate(&server, login.request(), &open.warnings));
@@ -137,6 +134,9 @@ async fn respond_to(
             let mut authenticated = identified.with_request(received);
             open.authenticated(&authenticated.user);
             open.record = server.access.audit.open(&mut authenticated.received, Some(&authenticated.user));
+
+            // The heartbeats of a round share all later work, also the write of their first audit events.
+            flow_control::hold_heartbeat(&server, &authenticated.received, &authenticated.user).await;
 
             if let Some(outcome) = audit_failure(&mut open).await {
                 outcome
