@@ -47,20 +47,26 @@ const OBJECT_VERBS: [Verb; 4] = [Verb::Get, Verb::Update, Verb::Patch, Verb::Del
 /// Length up to which the path and query of a list or watch are too short for expensive selectors, in bytes.
 const SHORT_TARGET: usize = 512;
 
-/// Whether a request is a health check, or reads built-in objects as they are stored. Each of its steps handles one
-/// object, and grows only with the size of that object. All other requests run on request threads.
+/// Whether a request is a health check, or reads built-in objects as they are stored, like a kubelet. A client can't
+/// make the steps of such a request long. All other requests run on request threads.
 pub(super) fn is_plain_read(server: &Server, received: &Received) -> bool {
     let info = &received.info;
     if !info.is_resource {
         return info.verb == "get" && health::PATHS.iter().any(|path| info.path.starts_with(path));
     }
 
+    // A label selector can make the watch cache build an index.
+    let query = &received.query;
+    let has_simple_selectors =
+        || received.target().len() <= SHORT_TARGET && query.first("labelSelector").is_none();
+    // Other lists may have to undo changes to reach their revision, or to count the objects after their page.
+    let lists_whole_cache =
+        || query.first("resourceVersion") == Some("0") && query.first("continue").is_none();
+
     let has_small_steps = match info.verb.as_str() {
         "get" => true,
-        // A label selector can make the watch cache build an index.
-        "list" | "watch" => {
-            received.target().len() <= SHORT_TARGET && received.query.first("labelSelector").is_none()
-        }
+        "list" => has_simple_selectors() && lists_whole_cache(),
+        "watch" => has_simple_selectors(),
         _ => false,
     };
     has_small_steps
