@@ -1,5 +1,5 @@
 # What the pages take for granted. Every command of a page runs, in its order, unless `skip` names it. The output must
-# have the lines that the page shows, in which numbers and IDs may differ.
+# have the lines that a `console` block shows, in which numbers and IDs may differ.
 #
 #   page      path of the page
 #   needs     commands that must succeed, or the test is skipped with the advice
@@ -79,6 +79,7 @@ encryption:
   replace: {"secret: KEY": "secret: MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}
   files: {encryption.yaml: "kind: EncryptionConfiguration"}
   setup: [pintle dev, kubectl create secret generic a, kubectl create secret generic b]
+  check: ["! prints ' stale ' pintle encryption status"]
   skip: {ignoreStoreReadError: it needs a damaged value; tests/operations/encryption has one}
 
 revocation:
@@ -182,6 +183,7 @@ logs_and_traces:
 monitoring:
   page: docs/operations/monitoring.md
   setup: [*ports, member a 1 --listen-metrics-urls http://127.0.0.1:2381, healthy 1]
+  check: ["prints '^etcd_server_has_leader 1$' curl --silent http://127.0.0.1:2381/metrics"]
 
 storage:
   page: docs/operations/storage.md
