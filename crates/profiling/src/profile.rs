@@ -197,7 +197,7 @@ mod tests {
         let function = (loaded_entry_point as *const ()).addr();
         let names = function_names([1, function, function + 1].into());
 
-        assert_eq!(names[&function], "pintle_profiling::symbols::loaded_entry_point");
+        assert_eq!(names[&function], "pintle_profiling::profile::loaded_entry_point");
         assert_eq!(names[&(function + 1)], names[&function]);
         assert_eq!(names[&1], "0x1");
     }
