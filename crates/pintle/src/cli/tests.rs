@@ -171,7 +171,14 @@ fn commands_of_the_manual_are_valid_command_lines() {
     let mut calls = 0;
     let mut invalid = Vec::new();
     for page in pages() {
-        let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ").replace("$IP", "10.0.0.1");
+        let mut text =
+            std::fs::read_to_string(&page).unwrap().replace("\\\n", " ").replace("$IP", "10.0.0.1");
+        // The parser would take these arguments from the variable, which a test can't set for its own process.
+        if text.contains("export PINTLE_ARCHIVE=") {
+            text = text.replace("archive run", "archive run archive");
+            text = text.replace("tenant restore", "tenant restore --from archive");
+        }
+
         for words in text.lines().filter_map(pintle_call) {
             calls += 1;
             if let Err(failure) = read(words.iter().map(OsString::from)) {
