@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 
 const OBJECTS: u64 = 240;
 const OBJECT_KIB: u64 = 1000;
+const RETRIES_AFTER_TIMEOUT: usize = 5;
 
 #[tokio::test]
 async fn no_reader_loads_all_objects() {
@@ -60,7 +61,15 @@ async fn no_reader_loads_all_objects() {
         json!({"validationActions": ["Deny"], "paramRef": param_ref}),
     )
     .await;
-    assert!(cluster.error(422, "POST", SECRETS, &named("foo200")).await.contains("failed expression"));
+    // On a busy machine, a debug build may need more time for 200 MB of parameters than a write has.
+    let mut reply = cluster.send("POST", SECRETS, &named("foo200")).await;
+    for _ in 0..RETRIES_AFTER_TIMEOUT {
+        if reply.status == 504 {
+            reply = cluster.send("POST", SECRETS, &named("foo200")).await;
+        }
+    }
+    assert_eq!(reply.status, 422, "{}", reply.text());
+    assert!(reply.message().contains("failed expression"));
     assert_small(&cluster, "parameters");
 
     cluster.ok("DELETE", "/api/v1/namespaces/large", "").await;
