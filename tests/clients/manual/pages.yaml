@@ -150,6 +150,8 @@ history:
   replace: {"--at 03:00": --at 0s}
   setup: [pintle dev, shop]
   before:
+    # History knows times only to a second, and the Deployment may be younger than that.
+    --at 0s: [retry pintle history deploy/web -n shop --at 0s]
     pintle undelete: [kubectl delete namespace shop]
     pintle revert:
     - kubectl create rolebinding deploy -n shop --clusterrole edit --serviceaccount ci:deploy
