@@ -141,6 +141,11 @@ impl CapacityArgs {
             Err(error) => Trial { nodes, miss: Some(format!("not measured: {error}")), ..Trial::default() },
         };
         eprintln!("{}", verdict(contender, &trial));
+
+        // Given sizes are also the load for the profile of the packages, which a killed server would not write.
+        if !self.nodes.is_empty() && plane.check_running().is_ok() {
+            plane.stop().await?;
+        }
         Ok(trial)
     }
 }

@@ -13,6 +13,10 @@ const CARGO_PROFILE: &str = "dist";
 /// Directory of the builds for and with a recorded profile. Elsewhere they would replace the plain build.
 const BUILD_DIRECTORY: &str = "target/profile-guided";
 
+/// Makes the linker put the functions that never ran in the profile apart from the others. The kernel maps code in
+/// pieces of 64 KiB, so unused functions between the used ones would take resident memory too.
+const GROUP_CODE_BY_USE: &str = "-Clink-arg=-Wl,-z,keep-text-section-prefix";
+
 /// Builds the server without a recorded profile.
 ///
 /// # Errors
@@ -51,7 +55,7 @@ fn output_directory() -> Result<PathBuf, Failure> {
 /// # Errors
 /// If the build fails.
 pub(super) fn instrumented_server() -> Result<PathBuf, Failure> {
-    server_with_flag("-Cprofile-generate")
+    server_with_flags(&["-Cprofile-generate"])
 }
 
 /// Builds a server that is optimized for a recorded profile.
@@ -67,24 +71,24 @@ pub(super) fn optimized_server(profile: &Path) -> Result<PathBuf, Failure> {
 
     // cargo compiles each crate in another directory.
     let profile = absolute(profile).map_err(|error| Failure::file(profile, error))?;
-    server_with_flag(&format!("-Cprofile-use={}", profile.display()))
+    server_with_flags(&[&format!("-Cprofile-use={}", profile.display()), GROUP_CODE_BY_USE])
 }
 
-fn server_with_flag(rustc_flag: &str) -> Result<PathBuf, Failure> {
+fn server_with_flags(rustc_flags: &[&str]) -> Result<PathBuf, Failure> {
     let host = rustc_print("host-tuple")?;
     check_environment(&host)?;
 
     let mut build = cargo_build(&["pintle"]);
-    // With an explicit target, build scripts and macros don't get the flag.
+    // With an explicit target, build scripts and macros don't get the flags.
     build.args(["--target", &host, "--target-dir", BUILD_DIRECTORY]);
-    build.args(["--config", &format!("build.rustflags=[{rustc_flag:?}]")]);
+    build.args(["--config", &format!("build.rustflags={rustc_flags:?}")]);
     program::run(&mut build)?;
 
     let server = Path::new(BUILD_DIRECTORY).join(host).join(CARGO_PROFILE).join("pintle");
     absolute(&server).map_err(|error| Failure::file(&server, error))
 }
 
-/// These variables would replace the flag of [`server_with_flag`] without a warning.
+/// These variables would replace the flags of [`server_with_flags`] without a warning.
 fn check_environment(host: &str) -> Outcome {
     let of_target = format!("CARGO_TARGET_{}_RUSTFLAGS", host.to_uppercase().replace('-', "_"));
     for variable in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS", &of_target] {

@@ -17,7 +17,9 @@ const COMPARE: &str = "compare --rounds=1 --scale=0.3";
 /// The production shape, in which requests arrive one by one, and the heartbeats of nodes are held.
 const PACED: &str = "compare --members=3 --apiservers=2 --rate=200 --rounds=1 --pods=500 \
     --rows=create-pod-protobuf,patch-status,renew-lease,get-pod,cluster \
-    --nodes=1000 --pods-per-node=2 --pod-rate=2 --seconds=120";
+    --nodes=1000 --pods-per-node=2 --pod-rate=2 --seconds=90";
+/// The loss of an API server, after which kubelets connect to the other one and list everything again.
+const FAILOVER: &str = "capacity --nodes=500 --pods-per-node=5 --seconds=30";
 /// The requests of kubelets and controllers.
 const CLUSTER: &str = "cluster --nodes=100 --pod-rate=20 --seconds=20";
 /// The servers for [`CLUSTER`], which add replication and client certificates.
@@ -122,7 +124,8 @@ impl Training {
         let mut compare = self.command(&self.load, COMPARE);
         compare.arg(format!("embedded={server}")).arg(format!("separate={server},{server}"));
         program::run(&mut compare)?;
-        program::run(self.command(&self.load, PACED).arg(&self.server))
+        program::run(self.command(&self.load, PACED).arg(&self.server))?;
+        program::run(self.command(&self.load, FAILOVER).arg(&self.server))
     }
 
     fn run_cluster(&self) -> Outcome {
