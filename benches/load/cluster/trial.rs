@@ -86,7 +86,7 @@ impl Trial {
 
 /// Returns the usage of all processes, of an API server, and of a member.
 async fn observe_and_kill(plane: &mut ControlPlane, duration: Duration) -> Result<[Usage; 3], Failure> {
-    // The first heartbeat on a connection is never held, so the beginning is not the steady state.
+    // The steady state begins when the first Pods have passed through all their steps.
     sleep(duration / 6).await;
     let before = observe(plane, duration / 3).await?;
     let killed_peak = usage::memory(plane.apiserver_pid())?.peak;

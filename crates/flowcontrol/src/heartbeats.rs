@@ -24,9 +24,17 @@ const CONNECTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// A request with less time until its deadline is not held.
 const TIME_LEFT_MIN: Duration = Duration::from_secs(1);
 
-/// Arrival of the last heartbeat on one connection.
-#[derive(Debug, Default)]
-pub struct LastHeartbeat(Mutex<Option<Instant>>);
+/// Arrival of the last heartbeat on one connection. Before the first one, it is the time when the connection was opened.
+/// So the kubelets that reconnect after a failover share rounds at once, but a simulator that opens a connection for each
+/// renewal is never held.
+#[derive(Debug)]
+pub struct LastHeartbeat(Mutex<Instant>);
+
+impl Default for LastHeartbeat {
+    fn default() -> LastHeartbeat {
+        LastHeartbeat(Mutex::new(Instant::now()))
+    }
+}
 
 /// The rounds of one server.
 #[derive(Debug, Default)]
@@ -47,9 +55,9 @@ struct Round {
 
 impl HeartbeatRounds {
     /// Adds a heartbeat that arrives `now` to a round, and returns the end of that round. Returns `None` if the
-    /// heartbeat should go on at once, as the first one of each connection does.
+    /// heartbeat should go on at once.
     pub fn join(&self, connection: &LastHeartbeat, now: Instant, deadline: Instant) -> Option<Instant> {
-        let previous = connection.0.lock().replace(now)?;
+        let previous = std::mem::replace(&mut *connection.0.lock(), now);
         if now < previous + CONNECTION_INTERVAL_MIN || deadline < now + TIME_LEFT_MIN {
             return None;
         }
@@ -78,21 +86,32 @@ mod tests {
 
     const INTERVAL: Duration = Duration::from_secs(10);
 
-    /// Lets each node renew its Lease twice, and returns the size of each round.
-    fn round_sizes(nodes: u32, connections: usize, timeout: Duration) -> Vec<usize> {
+    /// Lets each node renew its Lease twice, and returns the size of each round. A connection is opened for its first renewal.
+    fn round_sizes(nodes: u32, connections: u32, timeout: Duration) -> Vec<usize> {
         let rounds = HeartbeatRounds::default();
-        let connections: Vec<_> = (0..connections).map(|_| LastHeartbeat::default()).collect();
         let start = Instant::now();
+        let arrival = |number: u32| start + INTERVAL * number / nodes;
+        let connections: Vec<_> = (0..connections).map(|number| LastHeartbeat(arrival(number).into())).collect();
 
         let mut sizes = BTreeMap::new();
         for (number, connection) in (0..2 * nodes).zip(connections.iter().cycle()) {
-            let now = start + INTERVAL * number / nodes;
+            let now = arrival(number);
             if let Some(end) = rounds.join(connection, now, now + timeout) {
                 assert!(now < end && end <= now + ROUND);
                 *sizes.entry(end).or_default() += 1;
             }
         }
         sizes.into_values().collect()
+    }
+
+    #[test]
+    fn first_heartbeats_after_a_reconnect_share_rounds() {
+        let rounds = HeartbeatRounds::default();
+        let connections: Vec<_> = (0..100).map(|_| LastHeartbeat::default()).collect();
+        let now = Instant::now() + INTERVAL / 2;
+
+        let held = connections.iter().filter_map(|connection| rounds.join(connection, now, now + INTERVAL));
+        assert_eq!(held.count(), 100 - ARRIVALS_MIN);
     }
 
     #[test]
