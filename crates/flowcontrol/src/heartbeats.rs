@@ -91,7 +91,8 @@ mod tests {
         let rounds = HeartbeatRounds::default();
         let start = Instant::now();
         let arrival = |number: u32| start + INTERVAL * number / nodes;
-        let connections: Vec<_> = (0..connections).map(|number| LastHeartbeat(arrival(number).into())).collect();
+        let connections: Vec<_> =
+            (0..connections).map(|number| LastHeartbeat(arrival(number).into())).collect();
 
         let mut sizes = BTreeMap::new();
         for (number, connection) in (0..2 * nodes).zip(connections.iter().cycle()) {

@@ -157,7 +157,8 @@ impl<T: Send + Sync + 'static, P> Server<T, P> {
         M: Message + Default + 'static,
         R: Message + 'static,
     {
-        let (mut grpc, handler) = (self.grpc::<M, R>(), self.handler(method));
+        let mut grpc = self.grpc::<M, R>();
+        let handler = self.handler(method);
         Box::pin(async move { Ok(grpc.unary(handler, request).await) })
     }
 
@@ -171,7 +172,8 @@ impl<T: Send + Sync + 'static, P> Server<T, P> {
         M: Message + Default + 'static,
         R: Message + 'static,
     {
-        let (mut grpc, handler) = (self.grpc::<M, R>(), self.handler(method));
+        let mut grpc = self.grpc::<M, R>();
+        let handler = self.handler(method);
         Box::pin(async move { Ok(grpc.client_streaming(handler, request).await) })
     }
 
@@ -186,7 +188,8 @@ impl<T: Send + Sync + 'static, P> Server<T, P> {
         R: Message + 'static,
         S: Stream<Item = Result<R, Status>> + Send + 'static,
     {
-        let (mut grpc, handler) = (self.grpc::<M, R>(), self.handler(method));
+        let mut grpc = self.grpc::<M, R>();
+        let handler = self.handler(method);
         Box::pin(async move { Ok(grpc.server_streaming(handler, request).await) })
     }
 
@@ -201,7 +204,8 @@ impl<T: Send + Sync + 'static, P> Server<T, P> {
         R: Message + 'static,
         S: Stream<Item = Result<R, Status>> + Send + 'static,
     {
-        let (mut grpc, handler) = (self.grpc::<M, R>(), self.handler(method));
+        let mut grpc = self.grpc::<M, R>();
+        let handler = self.handler(method);
         Box::pin(async move { Ok(grpc.streaming(handler, request).await) })
     }
 

@@ -314,7 +314,7 @@ impl Archiver {
         Ok(())
     }
 
-    /// Hands the current users over for the next segment. Returns whether storage has told all about them.
+    /// Hands the current users over for the next segment. Returns whether storage has returned all of their data.
     pub(super) async fn read_users(&self) -> Result<bool> {
         let report = self.storage.auth().await?;
         let is_denied = report.state.enabled && report.state.users.is_empty();

@@ -55,8 +55,8 @@ pub(super) fn forbid_change(field: &FieldValue<'_>, old: &FieldValue<'_>, errors
     }
 }
 
-/// Name that is valid if it is set.
-pub(super) fn optional_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
+/// Name that must be valid if its field is set, even to the empty text.
+pub(super) fn name_if_set(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
     if name.is_set() {
         errors.extend(name.each_invalid(rule(name.text())));
     }

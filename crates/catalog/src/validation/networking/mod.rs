@@ -6,7 +6,7 @@ mod ip_address;
 mod network_policy;
 mod service_cidr;
 
-use super::declarative::optional_name;
+use super::declarative::name_if_set;
 use super::field_rules::required_name;
 use pintle_meta::names;
 use pintle_schema::Validation;
@@ -28,7 +28,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
 ///
 /// Upstream: networking.validateIngressTypedLocalObjectReference
 fn validate_typed_reference(reference: &FieldValue<'_>, errors: &mut ErrorList) {
-    optional_name(&reference.get("apiGroup"), names::dns1123_subdomain, errors);
+    name_if_set(&reference.get("apiGroup"), names::dns1123_subdomain, errors);
     required_name(&reference.get("kind"), names::path_segment_name, errors);
     required_name(&reference.get("name"), names::path_segment_name, errors);
 }

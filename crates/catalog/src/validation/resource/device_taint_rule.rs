@@ -3,7 +3,7 @@
 use super::names::{validate_label, validate_pool_name};
 use super::selectors::{gates_of_stored_selectors, validate_selectors};
 use crate::feature_gates::FeatureGates;
-use crate::validation::declarative::optional_name;
+use crate::validation::declarative::name_if_set;
 use crate::validation::field_rules::required_enum;
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{Value, names};
@@ -69,7 +69,7 @@ fn validate_device_taint_selector(
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    optional_name(&selector.try_get("deviceClassName"), names::dns1123_subdomain, errors);
+    name_if_set(&selector.try_get("deviceClassName"), names::dns1123_subdomain, errors);
     if selector.get("driver").is_set() {
         validate_csi_driver_name(&selector.get("driver"), errors);
     }

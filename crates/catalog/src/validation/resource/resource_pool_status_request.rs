@@ -5,7 +5,7 @@ use crate::validation::declarative::Rule::{
     self, EachItem, Field, MaxItems, Minimum, Required, RequiredPointer, Unique,
 };
 use crate::validation::declarative::{
-    driver_name_errors, optional_name, unique, validate_immutable, validate_max_items, validate_maximum,
+    driver_name_errors, name_if_set, unique, validate_immutable, validate_max_items, validate_maximum,
     validate_minimum, validate_pool_name, validate_rules,
 };
 use crate::validation::field_rules::required_name;
@@ -131,7 +131,7 @@ fn validate_pool_status(pool: &FieldValue<'_>, errors: &mut ErrorList) {
     for count in ["totalDevices", "allocatedDevices", "availableDevices", "unavailableDevices"] {
         validate_minimum(&pool.get(count), 0, errors);
     }
-    optional_name(&pool.get("nodeName"), names::dns1123_subdomain, errors);
+    name_if_set(&pool.get("nodeName"), names::dns1123_subdomain, errors);
 
     let error = pool.get("validationError");
     if error.byte_len() > ERROR_MAX {

@@ -2,7 +2,7 @@
 
 use crate::feature_gates::Gate;
 use crate::validation::declarative::{
-    optional_name, unique, validate_immutable, validate_max_items, validate_maximum, validate_union,
+    name_if_set, unique, validate_immutable, validate_max_items, validate_maximum, validate_union,
 };
 use crate::validation::field_rules::{optional_enum, required_name};
 use pintle_meta::names;
@@ -87,7 +87,7 @@ fn validate_resource_claim_statuses(group: &FieldValue<'_>, errors: &mut ErrorLi
     if validate_max_items(&statuses, CLAIMS_MAX, errors) {
         unique(&statuses, "name", errors);
         for status in statuses.items() {
-            optional_name(&status.get("resourceClaimName"), names::dns1123_subdomain, errors);
+            name_if_set(&status.get("resourceClaimName"), names::dns1123_subdomain, errors);
         }
     }
 }
@@ -178,7 +178,7 @@ fn validate_pod_group_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 
     optional_enum(&spec.get("disruptionMode"), &DISRUPTION_MODES, errors);
-    optional_name(&spec.get("priorityClassName"), names::dns1123_subdomain, errors);
+    name_if_set(&spec.get("priorityClassName"), names::dns1123_subdomain, errors);
     validate_maximum(&spec.get("priority"), PRIORITY_MAX, errors);
 }
 
@@ -188,7 +188,7 @@ fn validate_resource_claim(claim: &FieldValue<'_>, errors: &mut ErrorList) {
     validate_union(claim, &SOURCES, errors);
     required_name(&claim.get("name"), names::dns1123_label, errors);
     for source in SOURCES {
-        optional_name(&claim.get(source), names::dns1123_subdomain, errors);
+        name_if_set(&claim.get(source), names::dns1123_subdomain, errors);
     }
 }
 

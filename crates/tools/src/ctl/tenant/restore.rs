@@ -63,7 +63,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
     let tenant = find(&rights, name)?;
     if !matches!(access(&rights, name), Access::Prefix | Access::Suspended) {
         return Err(failed(format!(
-            "the access of {name} can't be taken away and given back\nhelp: authentication must be enabled, and \
+            "the access of {name} can't be revoked and granted again\nhelp: authentication must be enabled, and \
              `pintle ctl user get {name} --detail` must show only the role {name} with the prefix /{name}/"
         )));
     }

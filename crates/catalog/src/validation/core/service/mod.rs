@@ -15,7 +15,7 @@ use crate::validation::addresses::{
     cidr_warnings, ip_warning, load_balancer_warnings, validate_endpoint_ip, validate_legacy_ip,
 };
 use crate::validation::core::endpoints::validate_protocol;
-use crate::validation::declarative::optional_name;
+use crate::validation::declarative::name_if_set;
 use crate::validation::field_rules::optional_enum;
 use pintle_meta::{Map, Value, names};
 use pintle_schema::Lookup;
@@ -253,7 +253,7 @@ fn validate_service_port(port: &FieldValue<'_>, errors: &mut ErrorList) {
     };
     errors.extend(target_port.each_invalid(messages));
 
-    optional_name(&port.get("appProtocol"), names::qualified_name, errors);
+    name_if_set(&port.get("appProtocol"), names::qualified_name, errors);
 }
 
 /// Node ports and service ports are unique with their protocol.
