@@ -26,6 +26,9 @@ const FULL: usize = 32;
 pub enum Urgency {
     /// Other writes follow at once, so it waits for a whole interval, or until a write comes that is not patient.
     Patient,
+    /// It waits only under load, and later writes don't wait for its writer to come back. A member treats patient writes
+    /// so, because they have already waited for each other in the API server.
+    OneOff,
     /// It waits only under load.
     Normal,
     /// It waits for no others.
@@ -74,7 +77,7 @@ struct State<T> {
 #[derive(Debug)]
 pub struct ActiveWriter<'a, T> {
     batcher: &'a Batcher<T>,
-    /// 0 for a patient writer. It won't be back soon, so others must not wait for it.
+    /// 0 for a patient or one-off writer. It won't be back soon, so others must not wait for it.
     count: usize,
 }
 
@@ -116,7 +119,7 @@ impl<T> Batcher<T> {
             state.patient_until = Some(Instant::now() + self.interval);
         }
 
-        let count = usize::from(!is_patient);
+        let count = usize::from(matches!(urgency, Urgency::Normal | Urgency::Urgent));
         state.items.push(item);
         state.writers += count;
         state.peak = state.peak.max(state.writers);
@@ -254,6 +257,16 @@ mod tests {
         let _next_round = push_patient(2);
         let _normal = push(&batcher, 1);
         assert_eq!(due(&batcher), Some(3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn write_after_a_round_of_heartbeats_does_not_wait_in_the_member() {
+        let batcher = Batcher::lingering();
+        let _round = URGENCY.sync_scope(Urgency::OneOff, || push(&batcher, 20));
+        assert_eq!(due(&batcher), Some(20));
+
+        let _normal = push(&batcher, 1);
+        assert_eq!(due(&batcher), Some(1));
     }
 
     #[tokio::test(start_paused = true)]

@@ -92,16 +92,17 @@ async fn responses_reach_their_callers_in_any_order() {
 async fn the_member_learns_which_writes_are_urgent() {
     let (_fake, client, mut stream) = opened().await;
 
-    for (urgency, revision) in [(Urgency::Urgent, 100), (Urgency::Normal, 101)] {
+    for (urgency, revision) in [(Urgency::Urgent, 100), (Urgency::Normal, 101), (Urgency::Patient, 102)] {
         let responding = async {
             let request = stream.request().await;
             respond(&stream, request.id, written(revision)).await;
-            request.is_urgent
+            request
         };
 
         let (response, received) = tokio::join!(with_urgency(urgency, client.txn(write())), responding);
         response.expect("the member responds");
-        assert_eq!(received, urgency == Urgency::Urgent);
+        assert_eq!(received.is_urgent, urgency == Urgency::Urgent);
+        assert_eq!(received.is_one_off, urgency == Urgency::Patient);
     }
 }
 

@@ -61,7 +61,7 @@ struct SentCalls {
 
 struct QueuedCall {
     request: Request,
-    is_urgent: bool,
+    urgency: Urgency,
     caller: Caller,
 }
 
@@ -170,11 +170,7 @@ impl CallSlot {
         };
 
         let (reply, response) = oneshot::channel();
-        let call = QueuedCall {
-            request,
-            is_urgent: urgency() == Urgency::Urgent,
-            caller: Caller { reply, _slot: self.slot },
-        };
+        let call = QueuedCall { request, urgency: urgency(), caller: Caller { reply, _slot: self.slot } };
         let _writer = batcher.push(call).ok_or_else(|| local_status(TransportError::NotStarted))?;
 
         let outcome = response.await.unwrap_or(Err(TransportError::StreamEnded));
@@ -197,7 +193,7 @@ impl Calls {
         let mut requests = Vec::with_capacity(batch.len());
         // `end` takes the same lock, so a call is either among the callers that it returns, or never sent.
         let mut sent = self.sent.lock();
-        for QueuedCall { request, is_urgent, caller } in batch {
+        for QueuedCall { request, urgency, caller } in batch {
             if sent.has_ended || caller.reply.is_closed() {
                 caller.not_started();
                 continue;
@@ -206,7 +202,12 @@ impl Calls {
             sent.last_id += 1;
             let id = sent.last_id;
             sent.callers.insert(id, caller);
-            requests.push(CallRequest { id, request: Some(request), is_urgent });
+            requests.push(CallRequest {
+                id,
+                request: Some(request),
+                is_urgent: urgency == Urgency::Urgent,
+                is_one_off: urgency == Urgency::Patient,
+            });
         }
         requests
     }
