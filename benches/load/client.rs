@@ -135,13 +135,7 @@ impl Client {
     /// Sends a request that must succeed, and returns the body as a stream.
     pub(crate) async fn must_open(&mut self, call: &Call) -> Result<Incoming, Failure> {
         let (status, body) = self.open(call.to_request()?).await?;
-        if status.is_success() {
-            return Ok(body);
-        }
-
-        let body = body.collect().await?.to_bytes();
-        let text = String::from_utf8_lossy(&body);
-        Err(Failure::Server(format!("{} {}: {status}: {}", call.method, call.path, text.trim_end())))
+        successful_body(call, status, body).await
     }
 
     /// Sends a create that may find its object present.
@@ -196,6 +190,21 @@ impl Client {
         self.connection = newest.clone();
         Ok(())
     }
+}
+
+/// Returns the body of the response to `call`, or an error with its text if the status is no success.
+pub(crate) async fn successful_body(
+    call: &Call,
+    status: StatusCode,
+    body: Incoming,
+) -> Result<Incoming, Failure> {
+    if status.is_success() {
+        return Ok(body);
+    }
+
+    let body = body.collect().await?.to_bytes();
+    let text = String::from_utf8_lossy(&body);
+    Err(Failure::Server(format!("{} {}: {status}: {}", call.method, call.path, text.trim_end())))
 }
 
 impl Response {

@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use pintle_launcher::apiserver::{self, User};
 use pintle_launcher::pki::{Authority, Credentials, Subject};
 use pintle_launcher::{Log, Member, Process, Signal, free_address};
-use pintle_soak::Call;
+use pintle_soak::{Call, Metrics};
 use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use std::fs::{self, Permissions};
@@ -270,6 +270,17 @@ impl ControlPlane {
     /// Each API server, with the credentials of `endpoint`.
     pub(crate) fn all_endpoints(&self, endpoint: &ApiEndpoint) -> Result<Vec<ApiEndpoint>, EndpointError> {
         self.addresses.iter().map(|address| endpoint.with_server(&url(*address))).collect()
+    }
+
+    /// Number of node heartbeats that the API servers have held so far. kube-apiserver has no such metric.
+    pub(crate) async fn held_heartbeats(&self) -> Result<f64, Failure> {
+        let mut held = 0.0;
+        for endpoint in &self.all_endpoints(&self.admin_endpoint()?)? {
+            let page = Client::connect(endpoint).await?.must(&Call::get("/metrics")).await?;
+            let metrics = Metrics(String::from_utf8_lossy(&page).into_owned());
+            held += metrics.sum("pintle_held_node_heartbeats_total").unwrap_or(0.0);
+        }
+        Ok(held)
     }
 
     /// Fails if a process has ended, such as for lack of memory.

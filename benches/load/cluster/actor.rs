@@ -1,10 +1,11 @@
 //! A client with the identity of a component of Kubernetes, on a connection of its own.
 
 use super::objectives::{Recorder, Scope};
-use crate::client::{Client, Response};
+use crate::client::{Client, successful_body};
 use crate::failure::Failure;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
@@ -66,15 +67,17 @@ impl Actor {
     }
 
     /// Repeats a request after 429, so that the waits are part of its latency.
-    async fn request(&self, call: &Call) -> Result<Response, Failure> {
-        for _ in 0..THROTTLED_RETRIES {
-            let response = self.client().await?.request(call).await?;
-            if response.status != StatusCode::TOO_MANY_REQUESTS {
-                return Ok(response);
+    async fn request(&self, call: &Call) -> Result<(StatusCode, Incoming), Failure> {
+        let mut retries = 0;
+        loop {
+            let (status, body) = self.client().await?.open(call.to_request()?).await?;
+            if status != StatusCode::TOO_MANY_REQUESTS || retries == THROTTLED_RETRIES {
+                return Ok((status, body));
             }
+
+            retries += 1;
             sleep(RETRY_AFTER).await;
         }
-        self.client().await?.request(call).await
     }
 
     /// Sends a request for a single object that must succeed, and records its latency under `name`.
@@ -93,16 +96,17 @@ impl Actor {
         let mut delay = FIRST_RETRY_DELAY;
         loop {
             let start = Instant::now();
-            let response = self.request(call).await?;
-            if response.status.is_success() {
-                self.recorder.record(name, Scope::Object, start.elapsed(), response.body.len());
-                return Ok(response.body);
+            let (status, body) = self.request(call).await?;
+            let body = body.collect().await?.to_bytes();
+            if status.is_success() {
+                self.recorder.record(name, Scope::Object, start.elapsed(), body.len());
+                return Ok(body);
             }
-            if !transient.contains(&response.status) || delay > LAST_RETRY_DELAY {
-                return Err(Failure::Server(format!("{name}: {}", response.status)));
+            if !transient.contains(&status) || delay > LAST_RETRY_DELAY {
+                return Err(Failure::Server(format!("{name}: {status}")));
             }
 
-            self.recorder.record(RETRIED, Scope::Object, start.elapsed(), response.body.len());
+            self.recorder.record(RETRIED, Scope::Object, start.elapsed(), body.len());
             sleep(delay).await;
             delay *= 2;
         }
@@ -110,12 +114,13 @@ impl Actor {
 
     /// Sends a request that must succeed, and records nothing.
     pub(super) async fn send_unrecorded(&self, call: &Call) -> Result<Bytes, Failure> {
-        self.client().await?.must(call).await
+        Ok(self.open(call).await?.collect().await?.to_bytes())
     }
 
-    /// Opens a watch.
+    /// Sends a request that must succeed, and returns the body as a stream.
     pub(super) async fn open(&self, call: &Call) -> Result<Incoming, Failure> {
-        self.client().await?.must_open(call).await
+        let (status, body) = self.request(call).await?;
+        successful_body(call, status, body).await
     }
 }
 

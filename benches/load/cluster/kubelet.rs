@@ -13,7 +13,7 @@ use pintle_soak::Call;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 pub(super) const GET_LEASE: &str = "get a Lease";
@@ -71,8 +71,8 @@ impl Kubelet {
         Ok(Kubelet { actor, replacing: Mutex::new(()), node, first_lease })
     }
 
-    /// `phase` is between 0 and 1, and spreads the kubelets over the intervals.
-    pub(super) async fn report_regularly(&self, phase: f64) {
+    /// Reports until `end`. `phase` is between 0 and 1, and spreads the kubelets over the intervals.
+    pub(super) async fn report_regularly(&self, phase: f64, end: Instant) {
         let ticks = |period: Duration| {
             let mut ticks = interval_at(Instant::now() + period.mul_f64(phase), period);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -84,6 +84,7 @@ impl Kubelet {
         let mut latest = Some(self.first_lease.clone());
         for turn in 1.. {
             let result = tokio::select! {
+                () = sleep_until(end) => return,
                 _ = renewals.tick() => self.renew_lease(turn, &mut latest).await,
                 _ = statuses.tick() => self.report_status(turn).await,
             };

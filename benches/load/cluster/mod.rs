@@ -39,7 +39,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, interval, sleep, sleep_until};
+use tokio::time::{Instant, interval, sleep_until};
 use watch::{Arrivals, Target, Watch};
 
 /// Number of kubelets that start at once.
@@ -153,6 +153,8 @@ impl Cluster {
         let scheduler = connect(0, Role::Scheduler, informers(&SCHEDULER_WATCHES)).await?;
         let controller = connect(1, Role::ReplicaSetController, Vec::new()).await?;
         connect(1, Role::ControllerManager, informers(&CONTROLLER_WATCHES)).await?;
+        // This informer of all Pods is on the first server, so a trial includes the largest list that a cluster has.
+        connect(0, Role::ReplicaSetController, informers(&["/api/v1/pods"])).await?;
 
         let start_kubelet = async |node| {
             let actor =
@@ -167,16 +169,18 @@ impl Cluster {
 
     /// Pods are replaced on schedule, however slowly the server responds.
     async fn work(self: &Arc<Cluster>, rate: f64, seconds: u32) -> Result<(), Failure> {
+        let start = Instant::now();
+        let end = start + Duration::from_secs(seconds.into());
+
         let mut background = JoinSet::new();
-        background.spawn(Arc::clone(self).list_regularly());
+        background.spawn(Arc::clone(self).list_regularly(end));
         for node in 0..self.layout.nodes {
             let cluster = Arc::clone(self);
             let phase = node as f64 / self.layout.nodes as f64;
-            background.spawn(async move { cluster.kubelets[node].report_regularly(phase).await });
+            background.spawn(async move { cluster.kubelets[node].report_regularly(phase, end).await });
         }
         background.spawn(show_progress(seconds));
 
-        let start = Instant::now();
         let mut replacements = JoinSet::new();
         for number in 0..(rate * f64::from(seconds)) as usize {
             let due = start + Duration::from_secs_f64(number as f64 / rate);
@@ -191,15 +195,20 @@ impl Cluster {
             }
         }
 
-        sleep_until(start + Duration::from_secs(seconds.into())).await;
+        // A request that is still unanswered at the end may be the slowest of all, so it has to count.
+        background.join_all().await;
         replacements.join_all().await;
         Ok(())
     }
 
-    async fn list_regularly(self: Arc<Cluster>) {
+    async fn list_regularly(self: Arc<Cluster>, end: Instant) {
         let mut ticks = interval(LIST_INTERVAL);
         for namespace in self.layout.namespaces.iter().cycle() {
-            ticks.tick().await;
+            tokio::select! {
+                biased;
+                () = sleep_until(end) => return,
+                _ = ticks.tick() => {}
+            }
 
             let pods = format!("/api/v1/namespaces/{namespace}/pods");
             self.recorder.note(self.list("list a namespace's Pods", pods).await);
@@ -222,8 +231,9 @@ fn informers(paths: &[&str]) -> Vec<Target> {
 
 async fn show_progress(seconds: u32) {
     let progress = bar(seconds.into(), "seconds");
-    for _ in 0..seconds {
-        sleep(Duration::from_secs(1)).await;
+    let start = Instant::now();
+    for second in 1..=seconds {
+        sleep_until(start + Duration::from_secs(second.into())).await;
         progress.inc(1);
     }
     progress.finish_and_clear();

@@ -5,14 +5,18 @@ use crate::measure::{Measured, Meter};
 use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// Name of the time from the error of a watch until it has listed and is open again.
 pub(super) const RECOVERY: &str = "recovery of a watch";
 /// Names of the times by which the load generator is late.
 pub(super) const OWN_DELAY: &str = "delay of this program";
 pub(super) const OWN_LIST_DELAY: &str = "delay of this program's lists";
+/// Time in which the clients of a killed server notice that they have lost their connections.
+const KILL_NOTICED_WITHIN: Duration = Duration::from_secs(5);
 
 /// What a latency is of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +36,9 @@ pub(super) struct Recorder {
     pub(super) meter: Meter,
     /// Number of watches that are not open at the moment.
     pub(super) closed_watches: watch::Sender<usize>,
-    /// The first failure of a request, other than the loss of its connection.
+    /// When a trial has killed an API server.
+    pub(super) killed: OnceLock<Instant>,
+    /// The first failure of a request that the kill does not explain.
     first_error: Mutex<Option<String>>,
     /// In microseconds.
     latencies: Mutex<BTreeMap<(Scope, &'static str), Histogram<u64>>>,
@@ -54,6 +60,7 @@ impl Recorder {
         Recorder {
             meter: Meter::new(),
             closed_watches: watch::Sender::new(0),
+            killed: OnceLock::new(),
             first_error: Mutex::default(),
             latencies: Mutex::default(),
         }
@@ -78,7 +85,10 @@ impl Recorder {
     pub(super) fn note<T>(&self, result: Result<T, Failure>) {
         if let Err(error) = result {
             self.meter.failed(error.to_string());
-            if !matches!(error, Failure::Call(_)) {
+
+            let follows_kill = self.killed.get().is_some_and(|killed| killed.elapsed() < KILL_NOTICED_WITHIN);
+            let is_expected = follows_kill && matches!(error, Failure::Call(_));
+            if !is_expected {
                 self.first_error.lock().get_or_insert_with(|| error.to_string());
             }
         }

@@ -1,6 +1,6 @@
 //! One run of a cluster, in the middle of which the first of two API servers is killed.
 
-use super::objectives::{OWN_DELAY, OWN_LIST_DELAY, RECOVERY, Scope};
+use super::objectives::{OWN_DELAY, OWN_LIST_DELAY, RECOVERY, Recorder, Scope};
 use super::{Cluster, ClusterArgs, setup};
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
@@ -22,6 +22,10 @@ pub(crate) struct Trial {
     pub(crate) nodes: usize,
     /// Why the control plane has not carried the cluster.
     pub(crate) miss: Option<String>,
+    /// False if the trial has ended with an error, such as a full disk. That says nothing about the server's capacity.
+    pub(crate) is_measured: bool,
+    /// By the API server that was not killed.
+    pub(crate) held_heartbeats: f64,
     pub(crate) total: Usage,
     /// The highest values of one process. Their peaks include the creation of the cluster.
     pub(crate) apiserver: Usage,
@@ -54,17 +58,20 @@ impl Trial {
         let start = Instant::now();
         let own_cpu = usage::cpu(std::process::id())?;
         let work = async { Ok(timeout(duration + GRACE, cluster.work(args.pod_rate(), args.seconds)).await) };
-        let (worked, [total, apiserver, member]) = tokio::try_join!(work, observe_and_kill(plane, duration))?;
+        let (worked, [total, apiserver, member]) =
+            tokio::try_join!(work, observe_and_kill(plane, recorder, duration))?;
         let own_cores = (usage::cpu(std::process::id())? - own_cpu).div_duration_f64(start.elapsed());
 
         let mut closed_watches = recorder.closed_watches.subscribe();
         let has_finished = worked.ok().transpose()?.is_some()
             && timeout(GRACE, closed_watches.wait_for(|count| *count == 0)).await.is_ok();
-        let unfinished = (!has_finished).then(|| format!("Pods or watches still wait after {GRACE:?}"));
+        let unfinished = (!has_finished).then(|| format!("requests or watches still wait after {GRACE:?}"));
 
         Ok(Trial {
             nodes: args.nodes,
             miss: recorder.miss().or(unfinished),
+            is_measured: true,
+            held_heartbeats: plane.held_heartbeats().await?,
             total,
             apiserver,
             member,
@@ -85,11 +92,16 @@ impl Trial {
 }
 
 /// Returns the usage of all processes, of an API server, and of a member.
-async fn observe_and_kill(plane: &mut ControlPlane, duration: Duration) -> Result<[Usage; 3], Failure> {
+async fn observe_and_kill(
+    plane: &mut ControlPlane,
+    recorder: &Recorder,
+    duration: Duration,
+) -> Result<[Usage; 3], Failure> {
     // The steady state begins when the first Pods have passed through all their steps.
     sleep(duration / 6).await;
     let before = observe(plane, duration / 3).await?;
     let killed_peak = usage::memory(plane.apiserver_pid())?.peak;
+    recorder.killed.get_or_init(Instant::now);
     plane.kill_apiserver();
     let after = observe(plane, duration / 2).await?;
 

@@ -2,6 +2,9 @@
 //! error event, such as 410, it backs off and lists again. It does the same after the loss of its connection. That is the
 //! worst case: client-go first tries to resume, which fails if the other server has just started.
 //!
+//! Only the scheduler resumes then. Each start of a Pod waits for it, so its list would have to meet the objective for those
+//! starts, and not the longer one for lists.
+//!
 //! Upstream: cache.Reflector.watch
 
 use super::actor::{Actor, Role};
@@ -30,6 +33,8 @@ const BACKOFF_MIN: Duration = Duration::from_millis(800);
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// Time without a failure after which the pause is the shortest again.
 const BACKOFF_RESET: Duration = Duration::from_secs(120);
+
+const LOST_CONNECTION: &str = "watches that lost their connection";
 
 /// Kubelets begin their lists one by one, and don't wait for each other's responses. Thousands at the same instant
 /// would delay the other actors within this program, which separate machines don't.
@@ -82,36 +87,44 @@ impl Watch {
             let error = self.read(&mut stream.body).await;
             let ended = Instant::now();
             let is_early = ended < stream.deadline;
-            let mut failure = error.or(is_early.then_some("watches that ended early")).map(str::to_owned);
+            let failure = error.or(is_early.then_some("watches that ended early"));
+            if let Some(failure) = failure {
+                recorder.meter.failed(failure.to_owned());
+            }
+
+            let resumes_anyway = error == Some(LOST_CONNECTION) && self.actor.role == Role::Scheduler;
+            let mut needs_list = error.is_some() && !resumes_anyway;
+            let mut has_failed = failure.is_some();
             if ended > last_failure + BACKOFF_RESET {
                 backoff = BACKOFF_MIN;
             }
 
             recorder.closed_watches.send_modify(|count| *count += 1);
             stream = loop {
-                if let Some(failure) = failure {
-                    recorder.meter.failed(failure);
+                if has_failed {
                     last_failure = Instant::now();
                     sleep(backoff.mul_f64(random_range(1.0..2.0))).await;
                     backoff = BACKOFF_MAX.min(2 * backoff);
                 }
 
                 // The future of a request is large, and would otherwise be part of each watch all the time.
-                match Box::pin(self.resume(error.is_some())).await {
+                match Box::pin(self.resume(&mut needs_list)).await {
                     Ok(stream) => break stream,
-                    Err(error) => failure = Some(error.to_string()),
+                    failed => recorder.note(failed),
                 }
+                has_failed = true;
             };
             recorder.closed_watches.send_modify(|count| *count -= 1);
-            if error.is_some() {
+            if has_failed {
                 recorder.record(RECOVERY, Scope::List, ended.elapsed(), 0);
             }
         }
     }
 
-    async fn resume(&mut self, needs_list: bool) -> Result<Stream, Failure> {
-        if needs_list {
+    async fn resume(&mut self, needs_list: &mut bool) -> Result<Stream, Failure> {
+        if *needs_list {
             self.list().await?;
+            *needs_list = false;
         }
 
         let start = Instant::now();
@@ -161,7 +174,7 @@ impl Watch {
     async fn read(&mut self, body: &mut Incoming) -> Option<&'static str> {
         let mut events = Frames::new(Protobuf);
         while let Some(frame) = body.frame().await {
-            let Ok(frame) = frame else { return Some("watches that lost their connection") };
+            let Ok(frame) = frame else { return Some(LOST_CONNECTION) };
             let Ok(data) = frame.into_data() else { continue };
 
             let mut error = None;

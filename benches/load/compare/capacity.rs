@@ -14,6 +14,8 @@ use std::path::PathBuf;
 const SHAPE: Shape = Shape { apiservers: 2, members: 3, storage_clusters: 1 };
 /// The search ends when a cluster that is larger by at most this factor has missed the objectives.
 const PRECISION: f64 = 1.2;
+/// The largest quota that etcd recommends. Its default of 2 GiB could end a trial before the processors do.
+const STORAGE_QUOTA: &str = "--quota-backend-bytes=8589934592";
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
@@ -55,6 +57,7 @@ struct Search {
 impl CapacityArgs {
     pub(crate) async fn run(&self, report: &OutputArgs) -> Result<(), Failure> {
         fairness::warn_if_storage_is_in_memory()?;
+        fairness::warn_if_etcd_is_old(&self.contenders)?;
         reserve_files(self.nodes.iter().copied().max().unwrap_or(self.max_nodes))?;
 
         let CapacityArgs { pods_per_node, seconds, .. } = self;
@@ -98,7 +101,8 @@ impl CapacityArgs {
         let mut largest = Vec::new();
         let mut limits = Vec::new();
         for (contender, Search { met, missed }) in self.contenders.iter().zip(&searches) {
-            largest.push((met.clone(), missed.as_ref().is_none_or(Trial::is_limited_by_generator)));
+            let is_limit = |trial: &Trial| trial.is_measured && !trial.is_limited_by_generator();
+            largest.push((met.clone(), !missed.as_ref().is_some_and(is_limit)));
             limits.push(match missed {
                 Some(trial) => verdict(contender, trial),
                 None => format!("{} has reached --max-nodes.", contender.label),
@@ -129,7 +133,8 @@ impl CapacityArgs {
     async fn try_size(&self, contender: &Contender, nodes: usize) -> Result<Trial, Failure> {
         eprintln!("starting {} for {nodes} nodes", contender.label);
         let compaction = format!("--etcd-compaction-interval={}s", self.seconds / 3);
-        let mut plane = ControlPlane::start(&contender.deployment(Some(SHAPE), &[&compaction])).await?;
+        let deployment = contender.deployment(Some(SHAPE), &[&compaction]);
+        let mut plane = ControlPlane::start_with(&deployment, &[STORAGE_QUOTA]).await?;
 
         let outcome =
             Trial::run(&ClusterArgs::new(nodes, self.pods_per_node, self.seconds), &mut plane).await;
@@ -187,6 +192,7 @@ fn line(trials: &[Trial]) -> Line {
         figure("slowest kind of request, p99", "ms", &|trial| trial.request.as_secs_f64() * 1e3),
         figure("start of a Pod, p99", "ms", &|trial| trial.pod_startup.as_secs_f64() * 1e3),
         figure("recovery of a watch, p99", "ms", &|trial| trial.recovery.as_secs_f64() * 1e3),
+        figure("held heartbeats", COUNT, &|trial| trial.held_heartbeats),
         figure("load generator, delay, p99", "ms", &|trial| trial.own_delay.as_secs_f64() * 1e3),
         figure("load generator, CPU", "millicores", &|trial| trial.own_cores * 1e3),
     ]);

@@ -75,8 +75,9 @@ pub(super) fn capacity_svg(results: &Results, largest: &[(Trial, bool)]) -> Stri
         let nodes = format!("{}{} nodes", if *is_lower_bound { "at least " } else { "" }, trial.nodes);
         let Trial { total, request, .. } = trial;
         let usage = format!(
-            "{:.2} cores, peak memory {:.0} MB, p99 {} ms",
+            "{:.2} cores before the kill and {:.2} after it, peak memory {:.0} MB, p99 {} ms",
             total.cores,
+            total.cores_after_kill,
             total.peak_memory,
             request.as_millis()
         );

@@ -1,6 +1,6 @@
 //! Checks of the machine and the programs for what would make a ratio misleading.
 
-use super::args::CompareArgs;
+use super::args::{CompareArgs, Contender};
 use super::rows::Row;
 use crate::control_plane::Program;
 use crate::failure::Failure;
@@ -35,19 +35,25 @@ fn is_in_memory(_directory: &Path) -> Result<bool, Failure> {
 /// The rows of `args`, without lists if an etcd keeps its API server from serving them out of the watch cache.
 pub(super) fn fair_rows(args: &CompareArgs) -> Result<Vec<Row>, Failure> {
     let mut rows = args.rows();
-    for contender in &args.contenders {
-        let Some(Program::Upstream(etcd)) = &contender.storage else { continue };
-
-        if rows.iter().any(|row| row.is_list()) && !sends_progress(etcd_version(etcd)?) {
-            eprintln!(
-                "warning: skipping lists, as {} is too old for the watch cache to serve them",
-                etcd.display()
-            );
-            eprintln!("help: use etcd 3.5.13 or later, or pintle as the storage");
-            rows.retain(|row| !row.is_list());
-        }
+    if rows.iter().any(|row| row.is_list()) && warn_if_etcd_is_old(&args.contenders)? {
+        eprintln!("warning: skipping lists");
+        rows.retain(|row| !row.is_list());
     }
     Ok(rows)
+}
+
+/// Returns whether it has warned.
+pub(super) fn warn_if_etcd_is_old(contenders: &[Contender]) -> Result<bool, Failure> {
+    for contender in contenders {
+        let Some(Program::Upstream(etcd)) = &contender.storage else { continue };
+
+        if !sends_progress(etcd_version(etcd)?) {
+            eprintln!("warning: {} is too old for the watch cache to serve lists", etcd.display());
+            eprintln!("help: use etcd 3.5.13 or later, or pintle as the storage");
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn etcd_version(etcd: &Path) -> Result<[u32; 3], Failure> {

@@ -138,7 +138,7 @@ async fn measure_row(
     let mut samples = vec![Vec::new(); servers.len()];
     for _ in 0..args.rounds {
         for (index, server) in servers.iter_mut().enumerate() {
-            let held_before = if counts_held { server.held_heartbeats().await? } else { 0.0 };
+            let held_before = if counts_held { server.plane.held_heartbeats().await? } else { 0.0 };
             let sample = match load {
                 Load::Requests(operation, rate) => server.measure_requests(*operation, *rate, args).await,
                 Load::Events(fanout) => server.measure_events(fanout).await,
@@ -146,7 +146,7 @@ async fn measure_row(
             };
             let mut sample = explain(sample, row, server)?;
             if counts_held {
-                sample.held = server.held_heartbeats().await? - held_before;
+                sample.held = server.plane.held_heartbeats().await? - held_before;
             }
             samples[index].push(sample);
             progress.inc(1);

@@ -17,7 +17,6 @@ use crate::retry::retry;
 use futures_util::future::try_join_all;
 use pintle_benches::usage;
 use pintle_meta::Value;
-use pintle_soak::{Call, Metrics};
 use pintle_transport::ApiEndpoint;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -120,17 +119,6 @@ impl Server {
     /// Resident memory of all processes, in MB.
     pub(super) fn resident(&self) -> Result<f64, Failure> {
         Ok(used(&self.plane.pids())?.unwrap_or_default().resident as f64 / 1e6)
-    }
-
-    /// Number of node heartbeats that the API servers have held so far. kube-apiserver has no such metric.
-    pub(super) async fn held_heartbeats(&self) -> Result<f64, Failure> {
-        let mut held = 0.0;
-        for endpoint in &self.endpoints {
-            let page = Client::connect(endpoint).await?.must(&Call::get("/metrics")).await?;
-            let metrics = Metrics(String::from_utf8_lossy(&page).into_owned());
-            held += metrics.sum("pintle_held_node_heartbeats_total").unwrap_or(0.0);
-        }
-        Ok(held)
     }
 
     /// The cost is that of an event for one watcher, with its share of the write.
