@@ -1,6 +1,6 @@
 //! `cargo xtask long`: the runs that take too long for `cargo verify`.
 //!
-//! Those with real servers test the program that the packages ship.
+//! Those with real servers test an optimized server. For a release, `--binary` names the one in its packages.
 
 use crate::Outcome;
 use crate::chaos;
@@ -12,6 +12,7 @@ use crate::soak;
 use crate::stages::Stages;
 use clap::ValueEnum;
 use std::fs::File;
+use std::path::PathBuf;
 use std::process::Command;
 
 /// Flags of `cargo xtask long`.
@@ -22,6 +23,18 @@ pub(crate) struct Args {
     /// Duration of each simulation, chaos and soak test, of the search for differences, and of each fuzz target
     #[arg(long, default_value_t = 10)]
     minutes: u16,
+    /// Server to test, such as that of a release; by default a build with the cargo profile `dist`
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
+}
+
+impl Args {
+    fn server(&self) -> Result<PathBuf, Failure> {
+        match &self.binary {
+            Some(binary) => binary.canonicalize().map_err(|error| Failure::file(binary, error)),
+            None => build::server(),
+        }
+    }
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -65,18 +78,18 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Run::Chaos => {
             let advice = "run the printed command again with the printed `--seed`";
 
-            stages.run("chaos", advice, || chaos::run_long(&build::server()?, &minutes))?;
-            stages.run("small disks", advice, || chaos::run_with_small_disks(&build::server()?, &minutes))?;
-            stages.run("upgrade", advice, || chaos::run_with_upgrade(&build::server()?, &minutes))
+            stages.run("chaos", advice, || chaos::run_long(&args.server()?, &minutes))?;
+            stages.run("small disks", advice, || chaos::run_with_small_disks(&args.server()?, &minutes))?;
+            stages.run("upgrade", advice, || chaos::run_with_upgrade(&args.server()?, &minutes))
         }
         Run::Soak => stages.run("soak", "see docs/operations/soak-test.md", || {
-            soak::run_long(&build::server()?, args.minutes)
+            soak::run_long(&args.server()?, args.minutes)
         }),
         Run::Cluster => stages.run("cluster", "see tests/cluster/README.md", || {
             if !can_run_nodes() {
                 return Err(Failure::Missing("root and cgroup v1, for `cargo cluster`".to_owned()));
             }
-            let server = build::server()?;
+            let server = args.server()?;
 
             // The variable permits the build of an earlier release.
             program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server).env("PINTLE_LONG_TESTS", "1"))
@@ -87,7 +100,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
             })
         }
         Run::Benchmarks => stages.run("benchmarks", "see docs/reference/performance.md", || {
-            let server = build::server()?;
+            let server = args.server()?;
 
             program::run(cargo(&["compare"]).arg(&server))?;
             program::run(cargo(&["api-bench", "--pintle"]).arg(&server))?;
