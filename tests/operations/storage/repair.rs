@@ -28,6 +28,28 @@ async fn a_member_repairs_a_deleted_log_without_a_supervisor() {
     assert_eq!(all_keys(&plan.storage()).await.len(), 1);
 }
 
+/// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removed_member_leaves_its_emptied_directory_empty() {
+    let directory = Directory::new();
+    let data = directory.path().join("removed");
+    let plan = Plan::new(2, "reset");
+    let _first = plan.start(0, &directory.path().join("first"));
+    // With this timeout, the member misses its files before it misses its leader.
+    let mut second = plan.start_with(1, &data, &["--election-timeout=30000"]);
+    plan.healthy().await;
+
+    let members = plan.ctl("member list").await.assert_success();
+    let line = members.lines().find(|line| line.contains(&plan.peers[1])).unwrap();
+    plan.reconfigure(&format!("member remove {}", line.split(',').next().unwrap())).await.assert_success();
+    fs::rename(&data, directory.path().join("deleted")).unwrap();
+    fs::create_dir(&data).unwrap();
+
+    second.ended().await;
+    assert!(second.log().contains("was removed from the cluster"), "{}", second.log());
+    assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{}", second.log());
+}
+
 /// sled creates a missing file again, so the database looks like one whose first write a crash has interrupted.
 #[tokio::test]
 async fn file_of_sled_that_is_deleted_after_a_stop_is_reported() {

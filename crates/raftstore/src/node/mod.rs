@@ -357,8 +357,9 @@ impl Node {
             let Some((part, details)) = self.inner.known_damage() else {
                 return FatalError::Consensus(reason);
             };
-            self.inner.stop_for_repair(part, details.clone()).await;
-            FatalError::Damaged { part, details }
+            self.inner.stop_for_repair(part, details).await;
+            // That has reported the error, which ends the other branch.
+            std::future::pending().await
         };
 
         tokio::select! {

@@ -29,7 +29,7 @@ pub(super) async fn watch(inner: Arc<Inner>) {
 impl Inner {
     /// Whether another member confirms that this one was removed. IDs are never reused, so a removed member stays
     /// removed.
-    async fn is_removed(&self) -> bool {
+    pub(super) async fn is_removed(&self) -> bool {
         let own_id = self.identity.member;
         let others = self.consensus.members().into_iter().filter(|other| other.id != own_id);
         let requests = others.map(|other| {

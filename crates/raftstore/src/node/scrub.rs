@@ -18,7 +18,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// Bytes that are read at once, and the pause after them. A sync of the log never waits behind more than one step.
 const STEP_BYTES: u64 = 256 << 10;
@@ -224,15 +224,21 @@ impl Inner {
         in_log.or_else(|| self.store.damage().map(|details| (Part::State, details)))
     }
 
-    /// Stops this member, so that its next start repairs the damage.
+    /// Stops this member, so that its next start repairs the damage. A member that was removed stops for good.
     pub(super) async fn stop_for_repair(self: &Arc<Self>, part: Part, details: String) {
+        // `kubeadm reset` removes a member, and empties its directory while it still runs. A repair would put files
+        // there again, and the next `kubeadm join` would refuse the directory.
+        if timeout(self.timeouts.election, self.is_removed()).await == Ok(true) {
+            return self.fail(FatalError::Removed { member: self.identity.member });
+        }
+
         tracing::error!(part = part.name(), details, "found damaged data; restarting to repair it");
 
         // The next start may find nothing after an error of the disk, and still has to count the repair.
         let inner = Arc::clone(self);
         let recording =
             executor::blocking(move || inner.member_file.change(|contents| contents.repairing = Some(part)));
-        if !matches!(tokio::time::timeout(self.timeouts.election, recording).await, Ok(Ok(Ok(())))) {
+        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(Ok(())))) {
             tracing::warn!("can't record a repair; the metric may not count it");
         }
         self.fail(FatalError::Damaged { part, details });
