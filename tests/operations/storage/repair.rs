@@ -36,7 +36,7 @@ async fn removed_member_leaves_its_emptied_directory_empty() {
     let plan = Plan::new(2, "reset");
     let _first = plan.start(0, &directory.path().join("first"));
     // With this timeout, the member misses its files before it misses its leader.
-    let mut second = plan.start_with(1, &data, &["--election-timeout=30000"]);
+    let second = plan.start_with(1, &data, &["--election-timeout=30000"]);
     plan.healthy().await;
 
     let members = plan.ctl("member list").await.assert_success();
@@ -45,9 +45,9 @@ async fn removed_member_leaves_its_emptied_directory_empty() {
     fs::rename(&data, directory.path().join("deleted")).unwrap();
     fs::create_dir(&data).unwrap();
 
-    second.ended().await;
-    assert!(second.log().contains("was removed from the cluster"), "{}", second.log());
-    assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{}", second.log());
+    let (_, log) = second.ended().await;
+    assert!(log.contains("was removed from the cluster"), "{log}");
+    assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{log}");
 }
 
 /// sled creates a missing file again, so the database looks like one whose first write a crash has interrupted.
