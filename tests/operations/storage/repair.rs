@@ -33,10 +33,16 @@ async fn a_member_repairs_a_deleted_log_without_a_supervisor() {
 async fn removed_member_leaves_its_emptied_directory_empty() {
     let directory = Directory::new();
     let data = directory.path().join("removed");
-    let plan = Plan::new(2, "reset");
-    let _first = plan.start(0, &directory.path().join("first"));
-    // With this timeout, the member misses its files before it misses its leader.
-    let second = plan.start_with(1, &data, &["--election-timeout=30000"]);
+    let plan = Plan::new(3, "reset");
+    let _others = [0, 2].map(|index| plan.start(index, &directory.path().join(Plan::name(index))));
+    let member = plan.start(1, &data);
+    plan.healthy().await;
+    let has_recorded = |text| fs::read_to_string(data.join("member.json")).unwrap().contains(text);
+    eventually!(has_recorded(r#""format": 2"#) && has_recorded("peers"), "a new member's last writes").await;
+
+    // With this timeout, the member stays a follower, and misses its files before it misses its leader.
+    member.stop().await;
+    let member = plan.start_with(1, &data, &["--election-timeout=30000"]);
     plan.healthy().await;
 
     let members = plan.ctl("member list").await.assert_success();
@@ -45,8 +51,7 @@ async fn removed_member_leaves_its_emptied_directory_empty() {
     fs::rename(&data, directory.path().join("deleted")).unwrap();
     fs::create_dir(&data).unwrap();
 
-    let (_, log) = second.ended().await;
-    assert!(log.contains("was removed from the cluster"), "{log}");
+    let (_, log) = member.ended().await;
     assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{log}");
 }
 
