@@ -9,6 +9,9 @@ use crate::failure::Failure;
 use crate::nemesis::within;
 use std::path::{Path, PathBuf};
 
+/// Newest cluster version to which storage rises by itself. The next one comes with the first user, and the workload adds none.
+const VERSION_WITHOUT_USERS: u32 = 3;
+
 /// A program, and the limit of the cluster version that its members get.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Release {
@@ -28,7 +31,7 @@ pub(super) enum UpgradeStep {
         from: (usize, &'static str),
         to: (usize, &'static str),
     },
-    /// Waits until the cluster has the newest version that its members support.
+    /// Waits until the cluster has the newest version that its members support without users.
     AwaitClusterVersion,
 }
 
@@ -120,7 +123,8 @@ impl ControlPlane {
 
         for index in 0..self.cluster.len() {
             let is_newest = async || {
-                admin.cluster_versions(index).await.is_some_and(|versions| versions.current == versions.max)
+                let versions = admin.cluster_versions(index).await;
+                versions.is_some_and(|versions| versions.current >= versions.max.min(VERSION_WITHOUT_USERS))
             };
             if !within(HEAL_TIMEOUT, is_newest).await {
                 let versions = admin.cluster_versions(index).await;
