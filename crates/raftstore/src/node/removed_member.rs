@@ -6,7 +6,8 @@
 
 use super::{FatalError, Inner};
 use crate::raft::{PeerError, Rejection, members, wire_member};
-use futures_util::future::join_all;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use pintle_wire::pintle::peer as wire;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,9 +38,14 @@ impl Inner {
             async move { peer.members().await }
         });
 
-        // Members that don't respond or have no quorum say nothing about it.
-        let mut responses = join_all(requests).await.into_iter().flatten();
-        responses.any(|response| response.members.iter().all(|member| member.id != own_id))
+        // Members that don't respond or have no quorum say nothing about it, so the first confirmation is enough.
+        let mut responses: FuturesUnordered<_> = requests.collect();
+        while let Some(response) = responses.next().await {
+            if response.is_ok_and(|response| response.members.iter().all(|member| member.id != own_id)) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Returns the members, confirmed by a quorum.
