@@ -67,11 +67,14 @@ impl Trial {
             && timeout(GRACE, closed_watches.wait_for(|count| *count == 0)).await.is_ok();
         let unfinished = (!has_finished).then(|| format!("requests or watches still wait after {GRACE:?}"));
 
+        let held_heartbeats = timeout(GRACE, plane.held_heartbeats()).await.ok().and_then(Result::ok);
+        let unscraped = held_heartbeats.is_none().then(|| "the server returns no metrics".to_owned());
+
         Ok(Trial {
             nodes: args.nodes,
-            miss: recorder.miss().or(unfinished),
+            miss: recorder.miss().or(unfinished).or(unscraped),
             is_measured: true,
-            held_heartbeats: plane.held_heartbeats().await?,
+            held_heartbeats: held_heartbeats.unwrap_or_default(),
             total,
             apiserver,
             member,
