@@ -5,6 +5,9 @@ use super::{Gate, Support};
 use pintle_meta::{EffectiveVersion, KubernetesVersion};
 use pintle_testkit::generated_page;
 
+const LEGEND: &str =
+    "\"same\" repeats the cell to its left. An empty cell means that the version lacks the gate.";
+
 #[test]
 fn feature_gate_reference_is_current() {
     let versions: Vec<String> = KubernetesVersion::served().map(|version| version.to_string()).collect();
@@ -15,12 +18,20 @@ fn feature_gate_reference_is_current() {
         table.push_str(&row(*gate));
     }
 
-    generated_page::assert_current("feature-gates.md", &["## All gates".to_owned(), table]);
+    generated_page::assert_current(
+        "feature-gates.md",
+        &["## All gates".to_owned(), LEGEND.to_owned(), table],
+    );
 }
 
 fn row(gate: Gate) -> String {
-    let states = KubernetesVersion::served().map(|version| state(gate, version));
-    let states = Vec::from_iter(states).join(" | ");
+    let states = Vec::from_iter(KubernetesVersion::served().map(|version| state(gate, version)));
+    // Only changes are spelled out, so that they stand out.
+    let mut cells = vec![states[0].as_str()];
+    for (earlier, state) in states.iter().zip(&states[1..]) {
+        cells.push(if state == earlier && !state.is_empty() { "same" } else { state });
+    }
+    let states = cells.join(" | ");
 
     let definition = gate.definition();
     let support = match definition.support {
