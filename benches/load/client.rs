@@ -125,11 +125,7 @@ impl Client {
 
     /// Sends a request that must succeed, and reads the body without keeping it: a list may have a gigabyte.
     pub(crate) async fn discard(&mut self, call: &Call) -> Result<(), Failure> {
-        let mut body = self.must_open(call).await?;
-        while let Some(frame) = body.frame().await {
-            frame?;
-        }
-        Ok(())
+        drain(self.must_open(call).await?).await
     }
 
     /// Sends a request that must succeed, and returns the body as a stream.
@@ -190,6 +186,14 @@ impl Client {
         self.connection = newest.clone();
         Ok(())
     }
+}
+
+/// Reads a body to its end, and keeps nothing of it.
+pub(crate) async fn drain(mut body: Incoming) -> Result<(), Failure> {
+    while let Some(frame) = body.frame().await {
+        frame?;
+    }
+    Ok(())
 }
 
 /// Returns the body of the response to `call`, or an error with its text if the status is no success.

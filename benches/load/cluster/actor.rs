@@ -27,6 +27,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Role {
+    /// The user of the kubeconfig, who lists.
+    Operator,
     Scheduler,
     /// Watches for all controllers.
     ControllerManager,
@@ -127,6 +129,7 @@ impl Actor {
 impl Role {
     fn headers(&self) -> Result<HeaderMap, header::InvalidHeaderValue> {
         let (program, user) = match self {
+            Role::Operator => return Ok(HeaderMap::new()),
             Role::Scheduler => ("kube-scheduler", "system:kube-scheduler".to_owned()),
             Role::ControllerManager => {
                 ("kube-controller-manager", "system:kube-controller-manager".to_owned())

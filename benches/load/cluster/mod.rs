@@ -19,7 +19,7 @@ pub(crate) use args::ClusterArgs;
 pub(crate) use kubelet::LEASES;
 pub(crate) use trial::Trial;
 
-use crate::client::Client;
+use crate::client::{Client, drain};
 use crate::control_plane::raise_open_files_limit;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
@@ -39,13 +39,15 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, interval, sleep_until};
+use tokio::time::{Instant, interval, sleep_until, timeout};
 use watch::{Arrivals, Target, Watch};
 
 /// Number of kubelets that start at once.
 const CONCURRENT_STARTS: usize = 16;
 /// Interval between the lists of an operator: one of a namespace's Pods, and one of all Nodes.
 const LIST_INTERVAL: Duration = Duration::from_secs(10);
+/// Time after the end of the load for which the report waits for a server that does not respond.
+const LAST_RESPONSE_WITHIN: Duration = Duration::from_secs(120);
 /// File descriptors that this program needs beside those of the kubelets.
 const OTHER_FILES: usize = 64;
 
@@ -60,8 +62,7 @@ const CONTROLLER_WATCHES: [&str; 4] =
 /// All actors, and what they share.
 struct Cluster {
     layout: Layout,
-    /// The user of the kubeconfig, who lists.
-    operator: Client,
+    operator: Actor,
     scheduler: Arc<Actor>,
     controller: Arc<Actor>,
     kubelets: Vec<Kubelet>,
@@ -93,7 +94,16 @@ pub(crate) async fn run(
 
     let own_pid = std::process::id();
     let own_cpu_before = usage::cpu(own_pid)?;
-    let work = cluster.work(rate, args.seconds);
+    let work = async {
+        let limit = Duration::from_secs(args.seconds.into()) + LAST_RESPONSE_WITHIN;
+        timeout(limit, cluster.work(rate, args.seconds)).await.unwrap_or_else(|_| {
+            cluster
+                .recorder
+                .meter
+                .failed(format!("requests still wait {LAST_RESPONSE_WITHIN:?} after the end"));
+            Ok(())
+        })
+    };
     let mut measured = measure(title, "requests", pids, &cluster.recorder.meter, work).await?;
     let own_cpu = usage::cpu(own_pid)? - own_cpu_before;
 
@@ -134,8 +144,8 @@ impl Cluster {
         let arrivals = Arc::new(Arrivals::default());
         // A trial kills the first server.
         let fallback = &endpoints[endpoints.len() - 1];
-        let mut operator = Client::connect(fallback).await?;
-        let since = fanout::revision(&mut operator, Kind::Pod).await?;
+        let operator = Actor::connect(fallback, fallback, Role::Operator, &recorder).await?;
+        let since = fanout::revision(&mut Client::connect(fallback).await?, Kind::Pod).await?;
 
         let tasks = Mutex::new(JoinSet::new());
         let connect = async |number: usize, role, targets: Vec<Target>| {
@@ -218,7 +228,7 @@ impl Cluster {
 
     async fn list(&self, name: &'static str, path: String) -> Result<(), Failure> {
         let start = Instant::now();
-        self.operator.share().discard(&Encoding::Protobuf.get(path)).await?;
+        drain(self.operator.open(&Encoding::Protobuf.get(path)).await?).await?;
 
         self.recorder.record(name, Scope::List, start.elapsed(), 0);
         Ok(())

@@ -67,8 +67,11 @@ impl Trial {
             && timeout(GRACE, closed_watches.wait_for(|count| *count == 0)).await.is_ok();
         let unfinished = (!has_finished).then(|| format!("requests or watches still wait after {GRACE:?}"));
 
-        let held_heartbeats = timeout(GRACE, plane.held_heartbeats()).await.ok().and_then(Result::ok);
-        let unscraped = held_heartbeats.is_none().then(|| "the server returns no metrics".to_owned());
+        let held_heartbeats = timeout(GRACE, plane.held_heartbeats())
+            .await
+            .unwrap_or_else(|_| Err(Failure::Server(format!("no response within {GRACE:?}"))));
+        let unscraped =
+            held_heartbeats.as_ref().err().map(|error| format!("can't read the metrics: {error}"));
 
         Ok(Trial {
             nodes: args.nodes,
