@@ -124,7 +124,7 @@ impl ControlPlane {
         for index in 0..self.cluster.len() {
             let is_newest = async || {
                 let versions = admin.cluster_versions(index).await;
-                versions.is_some_and(|versions| versions.current >= versions.max.min(VERSION_WITHOUT_USERS))
+                versions.is_some_and(|versions| versions.current == versions.max.min(VERSION_WITHOUT_USERS))
             };
             if !within(HEAL_TIMEOUT, is_newest).await {
                 let versions = admin.cluster_versions(index).await;
