@@ -113,6 +113,14 @@ impl Plan {
         }
     }
 
+    /// Removes a member from the cluster, and leaves its process alone.
+    pub async fn remove(&self, index: usize) {
+        let members = self.ctl("member list").await.assert_success();
+        let line = members.lines().find(|line| line.contains(&self.peers[index])).expect("a member");
+        let (id, _) = line.split_once(',').expect("an ID");
+        self.reconfigure(&format!("member remove {id}")).await.assert_success();
+    }
+
     /// Waits until all members are healthy and have published their client URLs.
     pub async fn healthy(&self) {
         // Each poll starts a process.

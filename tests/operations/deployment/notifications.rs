@@ -139,9 +139,7 @@ async fn removed_member_ends_with_that_exit_status() {
     let second = plan.start(1, &data[1]);
     plan.healthy().await;
 
-    let members = plan.ctl("member list").await.assert_success();
-    let line = members.lines().find(|line| line.contains(&plan.peers[1])).unwrap();
-    plan.reconfigure(&format!("member remove {}", line.split(',').next().unwrap())).await.assert_success();
+    plan.remove(1).await;
     drop(second);
 
     let peer = &plan.peers[1];

@@ -158,10 +158,22 @@ pub(crate) fn read_small_file(files: &dyn Files, name: &str) -> io::Result<io::R
     }
 }
 
+/// Fails if somebody has deleted everything in a data directory, which otherwise has at least its lock.
+///
+/// `kubeadm reset` removes a member, and empties its directory while the member still runs. The next `kubeadm join`
+/// would refuse the directory if the member put a file there again.
+pub(crate) fn refuse_emptied(data_dir: &Path) -> io::Result<()> {
+    if fs::read_dir(data_dir).is_ok_and(|mut entries| entries.next().is_none()) {
+        return Err(io::Error::other("the data directory was emptied while this member ran"));
+    }
+    Ok(())
+}
+
 /// A directory of a real file system.
 #[derive(Debug)]
 pub struct SystemFiles {
     directory: PathBuf,
+    is_data_dir: bool,
 }
 
 #[derive(Debug)]
@@ -183,7 +195,12 @@ impl SystemFiles {
 
     /// Uses the directory at `path`, which must exist.
     pub fn existing(path: &Path) -> SystemFiles {
-        SystemFiles { directory: path.to_owned() }
+        SystemFiles { directory: path.to_owned(), is_data_dir: false }
+    }
+
+    /// Uses a locked data directory, and creates no file in it once it [was emptied](refuse_emptied).
+    pub(crate) fn of_data_dir(path: &Path) -> SystemFiles {
+        SystemFiles { directory: path.to_owned(), is_data_dir: true }
     }
 }
 
@@ -195,6 +212,10 @@ impl Files for SystemFiles {
     }
 
     fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
+        if self.is_data_dir {
+            refuse_emptied(&self.directory)?;
+        }
+
         let path = self.directory.join(name);
         let mut options = permissions::file_options();
         let file = options.read(true).write(true).create(true).truncate(true).open(&path)?;

@@ -2,7 +2,7 @@
 
 use super::local_data_dir::LocalDataDir;
 use crate::disk::{SledVolume, Volume};
-use crate::files::{Files, SystemFiles, reserve};
+use crate::files::{Files, SystemFiles, refuse_emptied, reserve};
 use std::fmt::Debug;
 use std::io;
 use std::path::PathBuf;
@@ -59,7 +59,8 @@ pub trait DataDir: Debug + Send + Sync {
     /// Keeps etcd from starting on the directory. Call it only when `member.json` exists.
     fn guard_against_etcd(&self) {}
 
-    /// Returns the directory of the log and creates it if necessary.
+    /// Returns the directory of the log and creates it if necessary. This is the only way for a running member to put
+    /// something into a data directory that was emptied. After that, the other methods work again.
     ///
     /// # Errors
     /// [`DataDirError`].
@@ -99,7 +100,7 @@ impl DataDir for LocalDataDir {
     }
 
     fn files(&self) -> Arc<dyn Files> {
-        Arc::new(SystemFiles::existing(self.own_path()))
+        Arc::new(SystemFiles::of_data_dir(self.own_path()))
     }
 
     fn guard_against_etcd(&self) {
@@ -111,6 +112,7 @@ impl DataDir for LocalDataDir {
     }
 
     fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
+        refuse_emptied(self.own_path()).map_err(|source| DataDirError::Io { path: self.path(), source })?;
         open_files(self.snapshots())
     }
 
@@ -127,6 +129,7 @@ impl DataDir for LocalDataDir {
     }
 
     fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
+        refuse_emptied(self.own_path())?;
         reserve::set_reserve(&self.own_path().join(reserve::FILE), bytes)
     }
 }

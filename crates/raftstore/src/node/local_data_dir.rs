@@ -150,6 +150,25 @@ mod tests {
     }
 
     #[test]
+    fn an_emptied_directory_stays_empty_until_the_log_is_created_again() {
+        let path = tempfile::TempDir::new().unwrap();
+        let directory = LocalDataDir::lock(path.path()).unwrap();
+        let files = directory.files();
+        let writes = || {
+            let file = files.create(MEMBER_FILE, 0);
+            [file.is_ok(), directory.snapshot_files().is_ok(), directory.set_reserve(1).is_ok()]
+        };
+
+        fs::remove_dir_all(&path).unwrap();
+        fs::create_dir(&path).unwrap();
+        assert_eq!(writes(), [false; 3]);
+        assert_eq!(fs::read_dir(&path).unwrap().count(), 0);
+
+        directory.log_files().unwrap();
+        assert_eq!(writes(), [true; 3]);
+    }
+
+    #[test]
     fn only_the_owner_can_read_a_new_or_existing_data_directory() {
         let path = std::env::temp_dir().join(format!("pintle-directory-modes-{}", std::process::id()));
         for old in ["log", "snapshots", "state/state-1"] {

@@ -77,6 +77,7 @@ use pintle_wire::etcdserverpb::ResponseHeader;
 use read::LinearizableReads;
 use reconfigure::ReconfigureOptions;
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use telemetry::NodeCounters;
@@ -131,6 +132,8 @@ struct Inner {
     corrupt: Corrupt,
     /// Reason why this member must stop, if there is one.
     fatal_error: watch::Sender<Option<FatalError>>,
+    /// Whether damage was found. The fatal error follows when the repair is prepared.
+    is_damaged: AtomicBool,
     counters: NodeCounters,
     since_epoch: fn() -> Duration,
     /// Locked during a membership change: consensus accepts one at a time, all members announce themselves at a first
@@ -357,9 +360,9 @@ impl Node {
             let Some((part, details)) = self.inner.known_damage() else {
                 return FatalError::Consensus(reason);
             };
-            self.inner.stop_for_repair(part, details).await;
-            // That has reported the error, which ends the other branch.
-            std::future::pending().await
+            let error = self.inner.prepare_repair(part, details).await;
+            self.inner.fail(error.clone());
+            error
         };
 
         tokio::select! {
@@ -377,7 +380,7 @@ impl Node {
 
     /// Whether this member has found damage, and is about to restart.
     pub fn awaits_repair(&self) -> bool {
-        self.inner.fatal_error.borrow().as_ref().is_some_and(FatalError::is_repaired_by_restart)
+        self.inner.is_damaged.load(Ordering::Relaxed) && !self.is_excluded()
     }
 
     /// Number of repairs of a part of the data directory, since that was created.

@@ -5,32 +5,55 @@
 //! from the cluster").
 
 use super::{FatalError, Inner};
+use crate::executor;
 use crate::raft::{PeerError, Rejection, members, wire_member};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use pintle_wire::pintle::peer as wire;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 /// Interval between requests to the other members.
 const PAUSE: Duration = Duration::from_secs(1);
+/// Each attempt takes an election timeout.
+const ATTEMPTS_WHEN_EMPTIED: usize = 10;
 
 /// Waits until this member is removed, and stops it.
 pub(super) async fn watch(inner: Arc<Inner>) {
     let mut leader_lost = inner.leader_lost.subscribe();
     while leader_lost.wait_for(|lost| *lost).await.is_ok() {
-        if inner.is_removed().await {
+        if inner.is_removed().await == Some(true) {
             inner.fail(FatalError::Removed { member: inner.identity.member });
             return;
         }
-        tokio::time::sleep(PAUSE).await;
+        sleep(PAUSE).await;
     }
 }
 
 impl Inner {
-    /// Whether another member confirms that this one was removed. IDs are never reused, so a removed member stays
-    /// removed.
-    pub(super) async fn is_removed(&self) -> bool {
+    /// Whether a damaged member was removed. The others may need it to elect a leader, so it waits only briefly for
+    /// their response. It waits longer if its directory was emptied, because that usually follows a removal.
+    pub(super) async fn is_removed_before_repair(&self) -> bool {
+        for _ in 0..ATTEMPTS_WHEN_EMPTIED {
+            let deadline = Instant::now() + self.timeouts.election;
+            if let Ok(Some(is_removed)) = timeout_at(deadline, self.is_removed()).await {
+                return is_removed;
+            }
+
+            let files = self.data_dir.files();
+            let is_emptied = executor::blocking(move || files.list().is_ok_and(|names| names.is_empty()));
+            if !matches!(timeout(self.timeouts.election, is_emptied).await, Ok(Ok(true))) {
+                break;
+            }
+            sleep_until(deadline).await;
+        }
+        false
+    }
+
+    /// Whether this member was removed, or `None` if no other member can tell. IDs are never reused, so a removed
+    /// member stays removed.
+    async fn is_removed(&self) -> Option<bool> {
         let own_id = self.identity.member;
         let others = self.consensus.members().into_iter().filter(|other| other.id != own_id);
         let requests = others.map(|other| {
@@ -38,14 +61,14 @@ impl Inner {
             async move { peer.members().await }
         });
 
-        // Members that don't respond or have no quorum say nothing about it, so the first confirmation is enough.
+        // Members that don't respond or have no quorum say nothing about it, so the first response decides.
         let mut responses: FuturesUnordered<_> = requests.collect();
         while let Some(response) = responses.next().await {
-            if response.is_ok_and(|response| response.members.iter().all(|member| member.id != own_id)) {
-                return true;
+            if let Ok(response) = response {
+                return Some(response.members.iter().all(|member| member.id != own_id));
             }
         }
-        false
+        None
     }
 
     /// Returns the members, confirmed by a quorum.

@@ -93,17 +93,28 @@ impl Pass {
     /// With a damaged log, memory may have the only good copy of the last entries. A sole member keeps it until it has
     /// a snapshot.
     async fn may_restart(&self, part: Part, details: &str) -> bool {
-        if part != Part::Log || self.inner.consensus.members().len() > 1 {
+        let has_peers =
+            self.inner.consensus.members().iter().any(|other| other.id != self.inner.identity.member);
+        if part != Part::Log || has_peers {
             return true;
         }
 
-        let Err(error) = self.inner.write_snapshot().await else { return true };
+        let Err(error) = self.save_state().await else { return true };
         // The start is also what repairs a state from which no snapshot can be written.
         if self.inner.store.has_failed_read() || self.inner.store.damage().is_some() {
             return true;
         }
         tracing::error!(details, %error, "the log is damaged, and its repair needs a snapshot; save a backup now");
         false
+    }
+
+    async fn save_state(&self) -> io::Result<()> {
+        self.inner.write_snapshot().await.map_err(io::Error::other)?;
+
+        // An idle member writes no new snapshot, and its last one may have been lost with the log.
+        let store = Arc::clone(&self.inner.store);
+        let verified = executor::blocking(move || store.verified_snapshot()).await;
+        verified.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
     async fn log(&mut self) -> Result<(), Interruption> {
@@ -224,24 +235,33 @@ impl Inner {
         in_log.or_else(|| self.store.damage().map(|details| (Part::State, details)))
     }
 
-    /// Stops this member, so that its next start repairs the damage. A member that was removed stops for good.
+    /// Stops this member, so that its next start repairs the damage.
     pub(super) async fn stop_for_repair(self: &Arc<Self>, part: Part, details: String) {
-        // `kubeadm reset` removes a member, and empties its directory while it still runs. A repair would put files
-        // there again, and the next `kubeadm join` would refuse the directory.
-        if timeout(self.timeouts.election, self.is_removed()).await == Ok(true) {
-            return self.fail(FatalError::Removed { member: self.identity.member });
+        let error = self.prepare_repair(part, details).await;
+        self.fail(error);
+    }
+
+    /// Returns the error with which this member has to stop. A member that was removed stops for good, because its
+    /// directory [has to stay empty](crate::files::refuse_emptied).
+    pub(super) async fn prepare_repair(self: &Arc<Self>, part: Part, details: String) -> FatalError {
+        self.is_damaged.store(true, Ordering::Relaxed);
+        if self.is_removed_before_repair().await {
+            return FatalError::Removed { member: self.identity.member };
         }
 
         tracing::error!(part = part.name(), details, "found damaged data; restarting to repair it");
 
         // The next start may find nothing after an error of the disk, and still has to count the repair.
         let inner = Arc::clone(self);
-        let recording =
-            executor::blocking(move || inner.member_file.change(|contents| contents.repairing = Some(part)));
-        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(Ok(())))) {
+        let recording = executor::blocking(move || {
+            // An emptied directory accepts no file before this.
+            let reopened = inner.data_dir.log_files();
+            inner.member_file.change(|contents| contents.repairing = Some(part)).and(reopened)
+        });
+        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(Ok(_)))) {
             tracing::warn!("can't record a repair; the metric may not count it");
         }
-        self.fail(FatalError::Damaged { part, details });
+        FatalError::Damaged { part, details }
     }
 
     /// Blocks.

@@ -375,6 +375,7 @@ impl Node {
             leader_lost: watch::Sender::new(false),
             corrupt: alarms::Corrupt::default(),
             fatal_error: watch::Sender::new(None),
+            is_damaged: false.into(),
             counters: NodeCounters::default(),
             since_epoch: options.since_epoch,
             changing: tokio::sync::Mutex::default(),
