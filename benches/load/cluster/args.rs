@@ -29,6 +29,9 @@ pub(crate) struct ClusterArgs {
     /// Number of new Pods per second, each of which replaces an old one; default: one for 50 nodes
     #[arg(long, value_name = "RATE", value_parser = positive)]
     pod_rate: Option<f64>,
+    /// Number of Events at the start, as in a cluster that has run for a while; each new Pod adds seven
+    #[arg(long, default_value_t = 0)]
+    pub(super) events: usize,
     /// Duration of the test, once the cluster is complete
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) seconds: u32,
@@ -42,6 +45,7 @@ impl ClusterArgs {
             pods_per_node,
             namespaces_per_node: NAMESPACES_PER_NODE,
             pod_rate: None,
+            events: 0,
             seconds,
         }
     }

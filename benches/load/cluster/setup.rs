@@ -7,7 +7,7 @@ use crate::client::{Client, Pool};
 use crate::encoding::Encoding::{Json, Protobuf};
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
-use crate::manifests::{self, POD_CONFIG_MAP, set};
+use crate::manifests::{self, POD_CONFIG_MAP, Reference, set};
 use crate::namespaces::make_namespaces;
 use crate::progress::for_each;
 use pintle_transport::ApiEndpoint;
@@ -15,7 +15,7 @@ use pintle_transport::ApiEndpoint;
 const CONNECTIONS: usize = 4;
 const CONCURRENT_CREATES: usize = 64;
 
-/// Creates namespaces, Nodes, ReplicaSets and running Pods.
+/// Creates namespaces, Nodes, ReplicaSets, Events and running Pods.
 pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -> Result<Layout, Failure> {
     let Some(pods) = args.nodes.checked_mul(args.pods_per_node) else {
         return Err(Failure::Wrong("too many Pods\nhelp: lower --nodes or --pods-per-node".to_owned()));
@@ -49,6 +49,9 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
     layout.replica_set_uids =
         for_each(layout.replica_sets, CONCURRENT_CREATES, "ReplicaSets", create_set).await?;
 
+    let create_event = async |number| create_event(&mut pool.client(number), &layout, number).await;
+    for_each(args.events, CONCURRENT_CREATES, "Events", create_event).await?;
+
     let create_pod = async |pod| create_running_pod(&mut pool.client(pod), &layout, pod).await;
     for_each(layout.pods, CONCURRENT_CREATES, "Pods", create_pod).await?;
     Ok(layout)
@@ -59,6 +62,16 @@ async fn create_replica_set(client: &mut Client, layout: &Layout, number: usize)
     let create = Protobuf.create(layout.replica_sets_path(number), &layout.replica_set(number))?;
     let created = client.must(&create).await?;
     Ok(metadata::uid(&created)?.to_owned())
+}
+
+async fn create_event(client: &mut Client, layout: &Layout, number: usize) -> Result<(), Failure> {
+    let replica_set = number % layout.replica_sets;
+    let name = layout.replica_set_name(replica_set);
+    let uid = &layout.replica_set_uids[replica_set];
+    let object = Reference { api_version: "apps/v1", kind: "ReplicaSet", name: &name, uid };
+
+    let event = manifests::event(layout.namespace_of(replica_set), &object, "SuccessfulCreate");
+    client.discard(&Protobuf.create(layout.path(replica_set, "events"), &event)?).await
 }
 
 async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) -> Result<(), Failure> {

@@ -159,9 +159,14 @@ async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
     assert_eq!(connection.post("/api/v1/nodes", r#"{"metadata":{"name":"other"}}"#).await.status, 201);
     let mut list = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap()["items"].clone();
 
-    let results = run(&server, "cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --seconds 1").await;
+    let results =
+        run(&server, "cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --events 5 --seconds 1").await;
     assert!(count(&results) >= 3 * 23, "{results:?}");
     assert!(results.text_at(&["facts", "start of a Pod"]).trim_start().starts_with("3 "), "{results:?}");
+
+    let events = list("/api/v1/events").await;
+    let is_of_load = |event: &&Value| event.text_at(&["metadata", "namespace"]).starts_with("load-");
+    assert_eq!(events.items_at(&[]).iter().filter(is_of_load).count(), 5 + 3 * 7);
 
     let pods = list("/api/v1/pods").await;
     assert_eq!(pods.items_at(&[]).len(), 2);
