@@ -409,8 +409,6 @@ impl Node {
         node.run(data_loss::contact_members_without_leader(Arc::clone(&inner)));
         node.run(disk_stall::watch(Arc::clone(&inner)));
         let consensus = inner.consensus.clone();
-        node.run(async move { consensus.permit_log_reversions().await });
-        let consensus = inner.consensus.clone();
         node.run(async move { consensus.run_timers().await });
         node.run(members::complete_changes(Arc::clone(&inner)));
         node.run(removed_member::watch(Arc::clone(&inner)));

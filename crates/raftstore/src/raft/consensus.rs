@@ -90,7 +90,6 @@ pub struct Consensus {
     /// Whether this leader sends no heartbeats, because it has lost its quorum.
     are_heartbeats_paused: Arc<AtomicBool>,
     participation: Arc<Mutex<Participation>>,
-    acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
     position: SharedPosition,
@@ -127,13 +126,12 @@ impl Consensus {
         let applied = applier.applied();
 
         let config = Arc::new(config(timeouts)?);
-        let acknowledgements = Arc::new(Acknowledgements::default());
         let confirmations = Arc::new(Confirmations::default());
         let pre_votes = Arc::new(PreVotes::default());
         let network = Network::new(
             peers,
             Arc::clone(&store),
-            Arc::clone(&acknowledgements),
+            Arc::new(Acknowledgements::default()),
             Arc::clone(&confirmations),
             Arc::clone(&pre_votes),
         );
@@ -158,7 +156,6 @@ impl Consensus {
             leader_contact: LeaderContact::new(timeouts.election),
             are_heartbeats_paused: Arc::default(),
             participation: Arc::default(),
-            acknowledgements,
             confirmations,
             pre_votes,
             position,
@@ -216,19 +213,6 @@ impl Consensus {
         };
         self.raft.external_request(respond).await.map_err(stopped)?;
         receiver.await.map_err(|_| ended())
-    }
-
-    /// Lets this leader send entries again to the followers for which that is safe. Runs until consensus
-    /// stops.
-    pub async fn permit_log_reversions(&self) {
-        loop {
-            let follower = self.acknowledgements.next_revert().await;
-            match self.raft.trigger().allow_next_revert(&follower, true).await {
-                Ok(Ok(())) => self.acknowledgements.forget(follower),
-                Ok(Err(error)) => tracing::debug!(%error, "this member no longer replicates to the follower"),
-                Err(_) => return,
-            }
-        }
     }
 
     /// Waits until a leader has shown that something is wrong with the log of this member.
@@ -418,6 +402,8 @@ fn config(timeouts: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
         enable_tick: false,
         // A restarted leader would otherwise resume its term without an election.
         enable_leader_restore: Some(false),
+        // `log_reversion` decides which conflicts openraft sees. Without this, a late one would stop the leader.
+        allow_log_reversion: Some(true),
         ..openraft::Config::default()
     };
     config.validate().map_err(|error| ConsensusError::Stopped(error.to_string()))

@@ -1,28 +1,24 @@
-//! Followers that lack entries which they have acknowledged, as their leader sees them. openraft must not
-//! learn of such a conflict without its one-time permission, `allow_next_revert`.
+//! Followers that lack entries which they have acknowledged, as their leader sees them. When openraft learns of such a
+//! conflict, it sends the entries again.
 //!
-//! The permission is given only if the entries never counted for a commit, or the member knows of its loss and does not
+//! It may learn of it only if the entries never counted for a commit, or the member knows of its loss and does not
 //! vote freely. Any other member could help to elect a leader that lacks acknowledged writes. The leader reports the loss to it, and
 //! it restarts to recover from it.
 
 use super::types::LogId;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
-use tokio::sync::Notify;
+use std::collections::BTreeMap;
 
 /// What the followers have acknowledged to this member in the last term that it has led.
 #[derive(Debug, Default)]
 pub(super) struct Acknowledgements {
     state: Mutex<State>,
-    revert_requested: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
     term: u64,
     followers: BTreeMap<u64, Acknowledged>,
-    /// Followers that wait for the permission.
-    reverting: BTreeSet<u64>,
 }
 
 /// Numbers of entries, from the beginning of the log, that a follower has acknowledged.
@@ -82,25 +78,9 @@ impl Acknowledgements {
         });
     }
 
-    /// Requests the permission to send a follower its entries again.
-    pub(super) fn request_revert(&self, follower: u64) {
-        self.state.lock().reverting.insert(follower);
-        self.revert_requested.notify_one();
-    }
-
-    /// Waits for a request of [`request_revert`](Self::request_revert), and returns its follower.
-    pub(super) async fn next_revert(&self) -> u64 {
-        loop {
-            if let Some(follower) = self.state.lock().reverting.pop_first() {
-                return follower;
-            }
-            self.revert_requested.notified().await;
-        }
-    }
-
-    /// Forgets what a follower has acknowledged, so that openraft gets its next conflict.
-    pub(super) fn forget(&self, follower: u64) {
-        self.state.lock().followers.remove(&follower);
+    /// Forgets what a follower has acknowledged, because it gets its entries again.
+    pub(super) fn forget(&self, follower: u64, term: u64) {
+        self.update(follower, term, |acknowledged| *acknowledged = Acknowledged::default());
     }
 
     /// Calls `change` unless the term is over.

@@ -319,16 +319,21 @@ impl FollowerLog {
         };
 
         // A conflict at an entry that was never acknowledged is the normal search for where the logs match.
-        if !self.before.contains(missing) || !self.acknowledgements.of(self.id, self.term).contains(missing) {
+        if !self.acknowledgements.of(self.id, self.term).contains(missing) {
             return true;
         }
-
+        // The follower has acknowledged the entry on another stream meanwhile, so this response is probably outdated.
+        // If it is not, the next request gets the conflict again.
+        if !self.before.contains(missing) {
+            return false;
+        }
         if missing < self.required && !is_in_doubt {
             self.acknowledgements.log_loss(self.id, self.term, missing);
-        } else {
-            self.acknowledgements.request_revert(self.id);
+            return false;
         }
-        false
+
+        self.acknowledgements.forget(self.id, self.term);
+        true
     }
 }
 
@@ -411,11 +416,34 @@ mod tests {
     use crate::compression::Compression;
     use crate::disk::MemoryVolume;
     use crate::files::MemoryFiles;
+    use crate::log::EntryId;
     use crate::peers::InProcessTransport;
     use crate::raft::Transport;
+    use crate::raft::state_machine::log_id;
     use crate::store::{MemoryLimits, Options};
     use futures_util::FutureExt;
     use openraft::impls::leader_id_std::LeaderId;
+
+    #[test]
+    fn conflict_at_an_acknowledged_entry_is_admitted_only_for_a_repair() {
+        let acknowledgements = Arc::new(Acknowledgements::default());
+        let new_stream = || {
+            let before = acknowledgements.of(2, 5);
+            let acknowledgements = Arc::clone(&acknowledgements);
+            FollowerLog { id: 2, term: 5, before, required: before.appended, acknowledgements }
+        };
+        let entry = |index| log_id(EntryId { term: 5, index });
+        let conflict = Err(StreamAppendError::Conflict(entry(74)));
+
+        let late_heartbeat = new_stream();
+        assert!(new_stream().admit(&conflict, false), "nothing was acknowledged yet");
+        assert!(new_stream().admit(&Ok(Some(entry(93))), false));
+
+        assert!(!late_heartbeat.admit(&conflict, true), "the follower has caught up meanwhile");
+        assert!(!new_stream().admit(&conflict, false), "the follower does not know of its loss");
+        assert!(new_stream().admit(&conflict, true));
+        assert!(!acknowledgements.of(2, 5).contains(0));
+    }
 
     #[tokio::test]
     async fn connects_only_when_there_is_a_request() {
