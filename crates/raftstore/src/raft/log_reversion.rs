@@ -28,12 +28,64 @@ pub(super) struct Acknowledged {
     pub(super) appended: u64,
     /// Also by accepting a snapshot, whose entries were committed without it.
     matched: u64,
+    /// How often the follower was allowed to get entries again.
+    reversions: u64,
     is_loss_logged: bool,
 }
 
+/// A response that says that a follower lacks an entry.
+pub(super) struct Conflict {
+    /// Index of the entry.
+    pub(super) missing: u64,
+    /// What was acknowledged when the stream of the request began.
+    pub(super) before: Acknowledged,
+    /// Number of entries without which the follower has to repair its log.
+    pub(super) required: u64,
+    pub(super) is_in_doubt: bool,
+}
+
 impl Acknowledged {
+    fn admit(&mut self, follower: u64, conflict: &Conflict) -> bool {
+        let Conflict { missing, before, required, is_in_doubt } = *conflict;
+
+        // A conflict at an entry that was never acknowledged is the normal search for where the logs match.
+        if !self.contains(missing) {
+            return true;
+        }
+        // The follower has acknowledged the entry on another stream meanwhile, so this response is probably outdated.
+        // If it is not, the next request gets the conflict again.
+        if !before.contains(missing) || before.reversions != self.reversions {
+            return false;
+        }
+        if missing < required && !is_in_doubt {
+            self.log_loss(follower, missing);
+            return false;
+        }
+
+        // A follower that knows of no loss must still have the entries that counted for a commit.
+        let kept = if is_in_doubt { 0 } else { required };
+        let reversions = self.reversions + 1;
+        *self = Acknowledged { appended: kept, matched: kept, reversions, is_loss_logged: false };
+        true
+    }
+
+    /// Logs once that a follower has lost entries and does not know it.
+    fn log_loss(&mut self, follower: u64, index: u64) {
+        if self.is_loss_logged {
+            return;
+        }
+
+        self.is_loss_logged = true;
+        tracing::error!(
+            member = format!("{follower:x}"),
+            index,
+            "follower log is reverted: the member lacks an entry that it has acknowledged; it gets its entries \
+             again when it has restarted to repair its log"
+        );
+    }
+
     /// Whether the entry at this index is one of them.
-    pub(super) fn contains(&self, index: u64) -> bool {
+    fn contains(&self, index: u64) -> bool {
         index < self.matched
     }
 }
@@ -61,26 +113,12 @@ impl Acknowledgements {
         });
     }
 
-    /// Logs, once in a term, that a follower has lost entries and does not know it.
-    pub(super) fn log_loss(&self, follower: u64, term: u64, index: u64) {
-        self.update(follower, term, |acknowledged| {
-            if acknowledged.is_loss_logged {
-                return;
-            }
-
-            acknowledged.is_loss_logged = true;
-            tracing::error!(
-                member = format!("{follower:x}"),
-                index,
-                "follower log is reverted: the member lacks an entry that it has acknowledged; it gets its entries \
-                 again when it has restarted to repair its log"
-            );
-        });
-    }
-
-    /// Forgets what a follower has acknowledged, because it gets its entries again.
-    pub(super) fn forget(&self, follower: u64, term: u64) {
-        self.update(follower, term, |acknowledged| *acknowledged = Acknowledged::default());
+    /// Returns whether openraft may learn of a conflict.
+    pub(super) fn admit(&self, follower: u64, term: u64, conflict: &Conflict) -> bool {
+        // openraft ignores the responses of a term that is over.
+        let mut is_admitted = true;
+        self.update(follower, term, |acknowledged| is_admitted = acknowledged.admit(follower, conflict));
+        is_admitted
     }
 
     /// Calls `change` unless the term is over.

@@ -3,7 +3,7 @@
 use super::confirmations::Confirmations;
 use super::initial_state::members;
 use super::lockstep_stream::{LockstepStream, lockstep_requests};
-use super::log_reversion::{Acknowledged, Acknowledgements};
+use super::log_reversion::{Acknowledged, Acknowledgements, Conflict};
 use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfer, wire_vote_request};
 use super::peers::{Peer, PeerError, Peers, Rejection};
 use super::pre_votes::PreVotes;
@@ -318,22 +318,8 @@ impl FollowerLog {
             Err(StreamAppendError::Conflict(id)) => id.index,
         };
 
-        // A conflict at an entry that was never acknowledged is the normal search for where the logs match.
-        if !self.acknowledgements.of(self.id, self.term).contains(missing) {
-            return true;
-        }
-        // The follower has acknowledged the entry on another stream meanwhile, so this response is probably outdated.
-        // If it is not, the next request gets the conflict again.
-        if !self.before.contains(missing) {
-            return false;
-        }
-        if missing < self.required && !is_in_doubt {
-            self.acknowledgements.log_loss(self.id, self.term, missing);
-            return false;
-        }
-
-        self.acknowledgements.forget(self.id, self.term);
-        true
+        let conflict = Conflict { missing, before: self.before, required: self.required, is_in_doubt };
+        self.acknowledgements.admit(self.id, self.term, &conflict)
     }
 }
 
@@ -441,8 +427,15 @@ mod tests {
 
         assert!(!late_heartbeat.admit(&conflict, true), "the follower has caught up meanwhile");
         assert!(!new_stream().admit(&conflict, false), "the follower does not know of its loss");
+
+        let late_heartbeat = new_stream();
         assert!(new_stream().admit(&conflict, true));
-        assert!(!acknowledgements.of(2, 5).contains(0));
+        assert!(new_stream().admit(&Ok(Some(entry(93))), false));
+        assert!(!late_heartbeat.admit(&conflict, true), "this loss was repaired already");
+
+        acknowledgements.note_installed(2, 5, Some(entry(200)));
+        assert!(new_stream().admit(&Err(StreamAppendError::Conflict(entry(200))), false));
+        assert!(!new_stream().admit(&conflict, false), "the follower has lost more than the snapshot");
     }
 
     #[tokio::test]
