@@ -18,6 +18,11 @@ fn flag_reference_is_current() {
     program.build();
 
     let mut blocks = vec![subcommand_table(&program)];
+    let shared =
+        program.find_subcommand("history").unwrap().get_arguments().filter(|argument| is_shared(argument));
+    blocks.push("## Shared flags".to_owned());
+    blocks.push(table(&["flag", "default", "description"], shared.map(argument_row)));
+
     for command in subcommands(&program) {
         describe(command, &program, &mut blocks);
     }
@@ -32,7 +37,14 @@ fn describe(command: &Command, parent: &Command, blocks: &mut Vec<String>) {
     blocks.push(format!("{}.", description(command)));
     blocks.push(code_block(&usage(command)));
 
-    let arguments: Vec<&Arg> = command.get_arguments().filter(|argument| is_own(argument, parent)).collect();
+    let arguments = command.get_arguments().filter(|argument| is_own(argument, parent));
+    let (shared, arguments): (Vec<&Arg>, Vec<&Arg>) = arguments.partition(|argument| is_shared(argument));
+    if !shared.is_empty() {
+        let names =
+            Vec::from_iter(shared.iter().map(|argument| format!("`--{}`", argument.get_long().unwrap())));
+        blocks.push(format!("[Shared flags](#shared-flags): {}.", names.join(", ")));
+    }
+
     if name == "pintle apiserver" {
         blocks.extend(apiserver_tables(command));
     } else if !arguments.is_empty() {
@@ -83,6 +95,13 @@ fn is_own(argument: &Arg, parent: &Command) -> bool {
     let is_help = matches!(argument.get_action(), ArgAction::Help);
     let is_inherited = parent.get_arguments().any(|other| other.is_global_set() && other == argument);
     !is_help && !is_inherited && !argument.is_hide_set()
+}
+
+/// Whether several commands have this flag with one meaning, so that the page describes it once.
+fn is_shared(argument: &Arg) -> bool {
+    let is_listed =
+        matches!(argument.get_long(), Some("kubeconfig" | "context" | "server" | "archive-key-file"));
+    is_listed && argument.is_global_set()
 }
 
 fn argument_row(argument: &Arg) -> Vec<String> {
