@@ -62,7 +62,12 @@ impl Acknowledged {
             return false;
         }
 
-        // A follower that knows of no loss must still have the entries that counted for a commit.
+        // A follower that knows of no loss must still have the entries that counted for a commit. If there are more of
+        // them now, the next request tells it so.
+        if !is_in_doubt && before.appended != self.appended {
+            return false;
+        }
+
         let kept = if is_in_doubt { 0 } else { required };
         let reversions = self.reversions + 1;
         *self = Acknowledged { appended: kept, matched: kept, reversions, is_loss_logged: false };

@@ -436,6 +436,12 @@ mod tests {
         acknowledgements.note_installed(2, 5, Some(entry(200)));
         assert!(new_stream().admit(&Err(StreamAppendError::Conflict(entry(200))), false));
         assert!(!new_stream().admit(&conflict, false), "the follower has lost more than the snapshot");
+
+        acknowledgements.note_installed(2, 5, Some(entry(200)));
+        let late_heartbeat = new_stream();
+        assert!(new_stream().admit(&Ok(Some(entry(210))), false));
+        let conflict = Err(StreamAppendError::Conflict(entry(200)));
+        assert!(!late_heartbeat.admit(&conflict, false), "later entries have counted for a commit");
     }
 
     #[tokio::test]
