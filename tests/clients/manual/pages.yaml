@@ -42,7 +42,7 @@ development_server:
   before:
     --enable-admission-plugins: [kubectl get crd/greetings.example.com configmap/sample]
     --nodes 3: [DEV_PORT=0]
-  check: [kubectl --context=apiserver-2 get --raw /readyz]
+  check: [retry kubectl --context=apiserver-2 get --raw /readyz]
 
 testing_operators:
   page: docs/start/testing-operators.md
