@@ -2,6 +2,7 @@
 
 mod configuration;
 mod crash_points;
+mod deleted_files;
 mod health;
 mod memory;
 mod metrics;

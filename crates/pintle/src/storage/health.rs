@@ -124,6 +124,9 @@ fn impairment(node: &Node) -> Option<String> {
     if node.awaits_repair() {
         return Some("this member has found damaged data, and restarts to repair it".to_owned());
     }
+    if let Some(refusal) = node.write_refusal() {
+        return Some(refusal.to_owned());
+    }
     node.disk_stall().map(|stall| stall.to_string()).or_else(|| node.doubt())
 }
 

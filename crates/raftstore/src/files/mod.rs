@@ -158,12 +158,20 @@ pub(crate) fn read_small_file(files: &dyn Files, name: &str) -> io::Result<io::R
     }
 }
 
-/// Fails if somebody has deleted everything in a data directory, which otherwise has at least its lock.
+/// Whether somebody has deleted a data directory, or everything in it. It otherwise has at least its lock.
+pub(crate) fn is_emptied(data_dir: &Path) -> bool {
+    match fs::read_dir(data_dir) {
+        Ok(mut entries) => entries.next().is_none(),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    }
+}
+
+/// Fails if a data directory [was emptied](is_emptied).
 ///
 /// `kubeadm reset` removes a member, and empties its directory while the member still runs. The next `kubeadm join`
 /// would refuse the directory if the member put a file there again.
 pub(crate) fn refuse_emptied(data_dir: &Path) -> io::Result<()> {
-    if fs::read_dir(data_dir).is_ok_and(|mut entries| entries.next().is_none()) {
+    if is_emptied(data_dir) {
         return Err(io::Error::other("the data directory was emptied while this member ran"));
     }
     Ok(())

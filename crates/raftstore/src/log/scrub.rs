@@ -63,6 +63,14 @@ impl Scrubber {
         Ok(Scrubbed::Damaged(Damage { segment: position.segment, offset: position.offset, reason }))
     }
 
+    /// Whether the segment that gets the new entries was deleted. Blocks.
+    pub fn is_newest_segment_missing(&self) -> bool {
+        let newest = self.witness.current().segment;
+        let opened = self.files.open(&segment::name(newest));
+        let was_purged_meanwhile = newest < self.rotation.oldest();
+        opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound) && !was_purged_meanwhile
+    }
+
     /// Verifies the witness, and writes it again if it is damaged. Returns whether it was. Blocks.
     ///
     /// # Errors

@@ -250,7 +250,8 @@ impl WriterState {
 
     /// Records that the log ends here. The next start then knows exactly what damage has destroyed.
     fn close(&self) {
-        if self.failed.is_some() {
+        // After most errors, a part of a record may follow. A deleted directory fails only between two records.
+        if self.failed.as_ref().is_some_and(|error| error.kind() != io::ErrorKind::NotFound) {
             return;
         }
 

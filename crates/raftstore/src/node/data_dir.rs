@@ -2,7 +2,7 @@
 
 use super::local_data_dir::LocalDataDir;
 use crate::disk::{SledVolume, Volume};
-use crate::files::{Files, SystemFiles, refuse_emptied, reserve};
+use crate::files::{Files, SystemFiles, is_emptied, refuse_emptied, reserve};
 use std::fmt::Debug;
 use std::io;
 use std::path::PathBuf;
@@ -59,6 +59,11 @@ pub trait DataDir: Debug + Send + Sync {
     /// Keeps etcd from starting on the directory. Call it only when `member.json` exists.
     fn guard_against_etcd(&self) {}
 
+    /// Whether somebody has deleted the directory, or everything in it. Blocks.
+    fn is_emptied(&self) -> bool {
+        false
+    }
+
     /// Returns the directory of the log and creates it if necessary. This is the only way for a running member to put
     /// something into a data directory that was emptied. After that, the other methods work again.
     ///
@@ -105,6 +110,10 @@ impl DataDir for LocalDataDir {
 
     fn guard_against_etcd(&self) {
         LocalDataDir::guard_against_etcd(self);
+    }
+
+    fn is_emptied(&self) -> bool {
+        is_emptied(self.own_path())
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

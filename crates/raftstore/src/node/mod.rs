@@ -41,6 +41,7 @@ mod reconfigure;
 pub(crate) mod recovery;
 mod removed_member;
 mod repairs;
+mod restart;
 mod scrub;
 mod spans;
 mod start;
@@ -134,6 +135,9 @@ struct Inner {
     fatal_error: watch::Sender<Option<FatalError>>,
     /// Whether damage was found. The fatal error follows when the repair is prepared.
     is_damaged: AtomicBool,
+    prepared_repair: tokio::sync::OnceCell<FatalError>,
+    /// Reason why writes are rejected until the member stops, if they are.
+    write_refusal: OnceLock<&'static str>,
     counters: NodeCounters,
     since_epoch: fn() -> Duration,
     /// Locked during a membership change: consensus accepts one at a time, all members announce themselves at a first
@@ -357,12 +361,10 @@ impl Node {
 
         let of_consensus = async {
             let reason = self.inner.consensus.failure().await;
-            let Some((part, details)) = self.inner.known_damage() else {
-                return FatalError::Consensus(reason);
-            };
-            let error = self.inner.prepare_repair(part, details).await;
-            self.inner.fail(error.clone());
-            error
+            match self.inner.find_damage().await {
+                Some((part, details)) => self.inner.stop_for_repair(part, details).await,
+                None => FatalError::Consensus(reason),
+            }
         };
 
         tokio::select! {

@@ -78,8 +78,13 @@ impl Inner {
     fn command(&self, body: command::Command, user: Option<&str>) -> Result<Bytes> {
         self.check_capable(&body)?;
 
-        if self.corrupt.is_raised() && !is_allowed_while_corrupt(&body) {
+        if self.corrupt.is_raised() && !changes_no_keys(&body) {
             return Err(Error::NotApplied(Reason::Corrupt).into());
+        }
+        if let Some(&refusal) = self.write_refusal.get()
+            && !changes_no_keys(&body)
+        {
+            return Err(Error::NotApplied(Reason::Unavailable(refusal.into())).into());
         }
 
         let mut command = Command { command: Some(body), ..Command::default() };
@@ -237,7 +242,7 @@ impl Inner {
         let body = check_forwarded(&request.command)
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
-        if self.corrupt.is_raised() && !is_allowed_while_corrupt(&body) {
+        if self.corrupt.is_raised() && !changes_no_keys(&body) {
             return Err(PeerError::Rejected(Rejection::Unavailable(Reason::Corrupt.to_string())));
         }
         drop(body);
@@ -300,8 +305,9 @@ impl Inner {
     }
 }
 
-/// Whether a command changes no keys. Keep-alives must continue, and an operator must log in to clear the alarm.
-fn is_allowed_while_corrupt(body: &command::Command) -> bool {
+/// Whether a command changes no keys. Keep-alives must continue, and an operator must log in to clear an alarm or to
+/// save a backup.
+fn changes_no_keys(body: &command::Command) -> bool {
     use command::Command::{ClusterVersion, LeaseCheckpoint, Login};
     matches!(body, ClusterVersion(_) | LeaseCheckpoint(_) | Login(_))
 }

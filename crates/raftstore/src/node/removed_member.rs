@@ -5,14 +5,13 @@
 //! from the cluster").
 
 use super::{FatalError, Inner};
-use crate::executor;
 use crate::raft::{PeerError, Rejection, members, wire_member};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use pintle_wire::pintle::peer as wire;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 /// Interval between requests to the other members.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -34,16 +33,14 @@ pub(super) async fn watch(inner: Arc<Inner>) {
 impl Inner {
     /// Whether a damaged member was removed. The others may need it to elect a leader, so it waits only briefly for
     /// their response. It waits longer if its directory was emptied, because that usually follows a removal.
-    pub(super) async fn is_removed_before_repair(&self) -> bool {
+    pub(super) async fn is_removed_before_repair(self: &Arc<Self>) -> bool {
         for _ in 0..ATTEMPTS_WHEN_EMPTIED {
             let deadline = Instant::now() + self.timeouts.election;
             if let Ok(Some(is_removed)) = timeout_at(deadline, self.is_removed()).await {
                 return is_removed;
             }
 
-            let files = self.data_dir.files();
-            let is_emptied = executor::blocking(move || files.list().is_ok_and(|names| names.is_empty()));
-            if !matches!(timeout(self.timeouts.election, is_emptied).await, Ok(Ok(true))) {
+            if !self.is_emptied().await {
                 break;
             }
             sleep_until(deadline).await;

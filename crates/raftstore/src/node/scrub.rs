@@ -5,11 +5,11 @@
 //! |---|---|
 //! | `member.json`, its copy, the witness of the log | written again from memory |
 //! | a snapshot | set aside; `retention` writes a new one from the state |
-//! | the log, the state database | the member stops, and its next start repairs them, see `recovery` |
+//! | the log, the state database | the member stops, and its next start repairs them, see `restart` |
 
+use super::Inner;
 use super::member_file::RecordedPeers;
 use super::repairs::Part;
-use super::{FatalError, Inner};
 use crate::executor;
 use crate::log::{self, EntryId, Scrubbed};
 use crate::raft::members;
@@ -18,7 +18,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 /// Bytes that are read at once, and the pause after them. A sync of the log never waits behind more than one step.
 const STEP_BYTES: u64 = 256 << 10;
@@ -45,10 +45,9 @@ pub(super) async fn scrub(inner: Arc<Inner>) {
         pass.inner.next_tick(rest.min(IDLE_TICK)).await;
 
         pass.bytes = 0;
-        if let Some((part, details)) = pass.run().await
-            && pass.may_restart(part, &details).await
-        {
-            return pass.inner.stop_for_repair(part, details).await;
+        if let Some((part, details)) = pass.run().await {
+            pass.inner.stop_for_repair(part, details).await;
+            return;
         }
     }
 }
@@ -88,33 +87,6 @@ impl Pass {
             self.inner.counters.scrubs.fetch_add(1, Ordering::Relaxed);
         }
         None
-    }
-
-    /// With a damaged log, memory may have the only good copy of the last entries. A sole member keeps it until it has
-    /// a snapshot.
-    async fn may_restart(&self, part: Part, details: &str) -> bool {
-        let has_peers =
-            self.inner.consensus.members().iter().any(|other| other.id != self.inner.identity.member);
-        if part != Part::Log || has_peers {
-            return true;
-        }
-
-        let Err(error) = self.save_state().await else { return true };
-        // The start is also what repairs a state from which no snapshot can be written.
-        if self.inner.store.has_failed_read() || self.inner.store.damage().is_some() {
-            return true;
-        }
-        tracing::error!(details, %error, "the log is damaged, and its repair needs a snapshot; save a backup now");
-        false
-    }
-
-    async fn save_state(&self) -> io::Result<()> {
-        self.inner.write_snapshot().await.map_err(io::Error::other)?;
-
-        // An idle member writes no new snapshot, and its last one may have been lost with the log.
-        let store = Arc::clone(&self.inner.store);
-        let verified = executor::blocking(move || store.verified_snapshot()).await;
-        verified.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
     async fn log(&mut self) -> Result<(), Interruption> {
@@ -188,15 +160,14 @@ impl Pass {
         &self,
         work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
     ) -> Result<T, Interruption> {
-        let inner = Arc::clone(&self.inner);
-        let done = executor::blocking(move || work(&inner)).await;
-        done.map_err(io::Error::other).and_then(|done| done).map_err(Interruption::Error)
+        self.inner.on_disk(work).await.map_err(Interruption::Error)
     }
 }
 
 /// Follows up on reads that have failed, and keeps the peers in `member.json` up to date, on which a repair relies.
 pub(super) async fn watch(inner: Arc<Inner>) {
     let mut recorded_at = None;
+    let mut checked_at = 0;
     let mut has_failed = false;
 
     loop {
@@ -221,8 +192,12 @@ pub(super) async fn watch(inner: Arc<Inner>) {
             recorded_at = membership_at.filter(|_| outcome.is_ok());
         }
 
-        if let Some((part, details)) = inner.known_damage() {
-            return inner.stop_for_repair(part, details).await;
+        // A busy member can't wait for the scrub, because it would acknowledge writes to a deleted log for hours.
+        let damage = if applied == checked_at { inner.known_damage() } else { inner.find_damage().await };
+        checked_at = applied;
+        if let Some((part, details)) = damage {
+            inner.stop_for_repair(part, details).await;
+            return;
         }
         inner.next_tick_or_entry(applied, BUSY_TICK, IDLE_TICK).await;
     }
@@ -230,38 +205,26 @@ pub(super) async fn watch(inner: Arc<Inner>) {
 
 impl Inner {
     /// Damage that a read of the log or of the state has run into.
-    pub(super) fn known_damage(&self) -> Option<(Part, String)> {
+    fn known_damage(&self) -> Option<(Part, String)> {
         let in_log = self.log_reader.damage().map(|details| (Part::Log, details.to_owned()));
         in_log.or_else(|| self.store.damage().map(|details| (Part::State, details)))
     }
 
-    /// Stops this member, so that its next start repairs the damage.
-    pub(super) async fn stop_for_repair(self: &Arc<Self>, part: Part, details: String) {
-        let error = self.prepare_repair(part, details).await;
-        self.fail(error);
+    /// As [`known_damage`](Self::known_damage), and also a log that was deleted.
+    pub(super) async fn find_damage(self: &Arc<Self>) -> Option<(Part, String)> {
+        if self.is_log_deleted().await {
+            return Some((Part::Log, "its newest segment is missing".to_owned()));
+        }
+        self.known_damage()
     }
 
-    /// Returns the error with which this member has to stop. A member that was removed stops for good, because its
-    /// directory [has to stay empty](crate::files::refuse_emptied).
-    pub(super) async fn prepare_repair(self: &Arc<Self>, part: Part, details: String) -> FatalError {
-        self.is_damaged.store(true, Ordering::Relaxed);
-        if self.is_removed_before_repair().await {
-            return FatalError::Removed { member: self.identity.member };
-        }
-
-        tracing::error!(part = part.name(), details, "found damaged data; restarting to repair it");
-
-        // The next start may find nothing after an error of the disk, and still has to count the repair.
+    /// Runs work that blocks on the disk.
+    pub(super) async fn on_disk<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
         let inner = Arc::clone(self);
-        let recording = executor::blocking(move || {
-            // An emptied directory accepts no file before this.
-            let reopened = inner.data_dir.log_files();
-            inner.member_file.change(|contents| contents.repairing = Some(part)).and(reopened)
-        });
-        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(Ok(_)))) {
-            tracing::warn!("can't record a repair; the metric may not count it");
-        }
-        FatalError::Damaged { part, details }
+        executor::blocking(move || work(&inner)).await.map_err(io::Error::other)?
     }
 
     /// Blocks.
@@ -294,7 +257,7 @@ impl Inner {
     }
 
     /// Blocks.
-    fn repair_small_files(&self) -> io::Result<()> {
+    pub(super) fn repair_small_files(&self) -> io::Result<()> {
         if let Some(damage) = self.member_file.repair().map_err(io::Error::other)? {
             self.member_file.note_repair(Part::Member, &damage);
         }

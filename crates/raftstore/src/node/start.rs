@@ -376,6 +376,8 @@ impl Node {
             corrupt: alarms::Corrupt::default(),
             fatal_error: watch::Sender::new(None),
             is_damaged: false.into(),
+            prepared_repair: tokio::sync::OnceCell::new(),
+            write_refusal: OnceLock::new(),
             counters: NodeCounters::default(),
             since_epoch: options.since_epoch,
             changing: tokio::sync::Mutex::default(),

@@ -110,7 +110,12 @@ impl SeparatedDisk {
         let mut begins_file = false;
         for (key, value) in &mut batch.changes {
             let Some(value) = value.as_mut().filter(|value| value.len() >= SEPARATED_MIN) else { continue };
-            let extent = writer.append(key, value)?;
+            let extent = match writer.append(key, value) {
+                // The directory was deleted, so the value stays in the index. A failed write would stop the store, and
+                // a sole member could no longer save its data.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                appended => appended?,
+            };
             begins_file |= extent.offset == 0;
             *value = self.locator(extent);
         }

@@ -50,6 +50,8 @@ const NODE_BYTES: usize = NODE_VALUES * VALUE_MAX / 2;
 #[derive(Debug)]
 pub struct SledVolume {
     directory: PathBuf,
+    /// The open directory, which tells the free space even after somebody has deleted it.
+    handle: Arc<fs::File>,
     cache_bytes: u64,
     /// Of the disks that were opened, by number.
     value_files: Mutex<BTreeMap<u64, Weak<ValueFiles>>>,
@@ -72,7 +74,8 @@ impl SledVolume {
     pub fn open_in(directory: &Path, cache_bytes: u64) -> io::Result<SledVolume> {
         fs::create_dir_all(directory)?;
         let cache_bytes = cache_bytes.max(CACHE_MIN);
-        Ok(SledVolume { directory: directory.to_owned(), cache_bytes, value_files: Mutex::default() })
+        let handle = Arc::new(fs::File::open(directory)?);
+        Ok(SledVolume { directory: directory.to_owned(), handle, cache_bytes, value_files: Mutex::default() })
     }
 
     /// Numbers of the existing disks, in order.
@@ -95,7 +98,7 @@ impl SledVolume {
     }
 
     fn open_number(&self, number: u64) -> Result<Arc<dyn Disk>, DiskError> {
-        let free_bytes = free(&self.directory).map_err(|error| failed("can't be measured", &error))?;
+        let free_bytes = free(&self.handle).map_err(|error| failed("can't be measured", &error))?;
         if free_bytes < FREE_MIN {
             // sled writes when it opens a database. Without space it leaves an empty file, which it takes for damage
             // the next time.
@@ -121,8 +124,8 @@ impl SledVolume {
         self.value_files.lock().insert(number, Arc::downgrade(&values));
         let disk = SeparatedDisk::open(Box::new(index), values)?;
 
-        let directory = self.directory.clone();
-        Ok(Arc::new(BufferedDisk::new(Box::new(disk), Box::new(move || free(&directory)))))
+        let handle = Arc::clone(&self.handle);
+        Ok(Arc::new(BufferedDisk::new(Box::new(disk), Box::new(move || free(&handle)))))
     }
 
     fn remove_all(&self, keep: Option<u64>) -> io::Result<()> {
@@ -180,7 +183,7 @@ impl Volume for SledVolume {
     }
 
     fn free(&self) -> Result<Option<u64>, DiskError> {
-        free(&self.directory).map(Some).map_err(|error| failed("can't be measured", &error))
+        free(&self.handle).map(Some).map_err(|error| failed("can't be measured", &error))
     }
 
     fn retire(&self) -> Result<(), DiskError> {
@@ -367,8 +370,8 @@ fn cause(details: &str) -> Cause {
 }
 
 /// Free bytes of the file system of `directory`.
-fn free(directory: &Path) -> io::Result<u64> {
-    let file_system = rustix::fs::statvfs(directory)?;
+fn free(directory: &fs::File) -> io::Result<u64> {
+    let file_system = rustix::fs::fstatvfs(directory)?;
     Ok(file_system.f_bavail.saturating_mul(file_system.f_frsize))
 }
 

@@ -1,0 +1,185 @@
+//! Members whose files are deleted while they run. They must not lose a write that they have acknowledged.
+
+use crate::support::{all_keys, get, put};
+use futures_util::future::join_all;
+use pintle_storage::Storage;
+use pintle_testkit::eventually;
+use pintle_testkit::random::Rng;
+use pintle_tests::Directory;
+use pintle_tests::member::Plan;
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+/// What a member does after its files were deleted. That decides which of its parts misses them first.
+#[derive(Clone, Copy, Debug)]
+enum Activity {
+    Idle,
+    Writes,
+    /// It can't create the segment, so its consensus stops.
+    BeginsLogSegment,
+}
+
+const ACTIVITIES: [Activity; 3] = [Activity::Idle, Activity::Writes, Activity::BeginsLogSegment];
+/// Stands for all files of the data directory.
+const EVERYTHING: &[&str] = &[];
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_that_was_not_removed_repairs_its_emptied_directory() {
+    join_all(ACTIVITIES.map(|activity| assert_repair(3, EVERYTHING, activity))).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn busy_member_repairs_a_deleted_state_database() {
+    assert_repair(3, &["state"], Activity::Writes).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sole_member_repairs_a_deleted_log() {
+    join_all(ACTIVITIES.map(|activity| assert_repair(1, &["log"], activity))).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sole_member_writes_deleted_data_again_from_its_open_files() {
+    let cases: [&[&str]; 4] = [
+        &["state"],
+        &["snapshots", "state"],
+        &["state", "log"],
+        &["snapshots", "state", "member.json", "member.copy", "log.end", "log"],
+    ];
+    join_all(cases.map(|names| assert_repair(1, names, Activity::Writes))).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sole_member_with_an_emptied_directory_rejects_writes_and_can_be_backed_up() {
+    join_all(ACTIVITIES.map(assert_rescue_by_backup)).await;
+}
+
+/// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removed_member_leaves_its_emptied_directory_empty() {
+    let directory = Directory::new();
+    let data = directory.path().join("removed");
+    let plan = Plan::new(3, "reset");
+    let _others = [0, 2].map(|index| plan.start(index, &directory.path().join(Plan::name(index))));
+    let member = plan.start(1, &data);
+    plan.healthy().await;
+
+    // With this timeout, the member stays a follower, and misses its files before it misses its leader.
+    member.stop().await;
+    let member = plan.start_with(1, &data, &["--election-timeout=30000"]);
+    plan.healthy().await;
+
+    plan.remove(1).await;
+    delete(&data, EVERYTHING);
+
+    let (_, log) = member.ended().await;
+    assert!(log.contains("was removed from the cluster"), "{log}");
+    assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{log}");
+}
+
+/// Deletes files of the first member, which must then restart by itself.
+async fn assert_repair(count: usize, names: &[&str], activity: Activity) {
+    let directory = Directory::new();
+    let plan = Plan::new(count, "deleted");
+    let data = |index| directory.path().join(Plan::name(index));
+    let mut members: Vec<_> = (0..count).map(|index| plan.start(index, &data(index))).collect();
+
+    let has_restarted = || {
+        assert!(!members[0].has_ended(), "exit after the deletion of {names:?}: {activity:?}");
+        members[0].log().matches("serving clients").count() > 1
+    };
+    let acknowledged = delete_and_act(&plan, &data(0), names, activity, has_restarted).await;
+
+    assert_has_keys(&plan, &acknowledged).await;
+    let member_file = fs::read_to_string(data(0).join("member.json")).unwrap();
+    assert!(member_file.contains(r#""repairs""#), "{member_file}");
+}
+
+/// Empties the directory of a sole member, and takes the steps that the manual describes.
+async fn assert_rescue_by_backup(activity: Activity) {
+    let directory = Directory::new();
+    let (data, backup) = (directory.path().join("data"), directory.path().join("backup"));
+    let plan = Plan::new(1, "sole");
+    let mut member = plan.start(0, &data);
+
+    let asks_for_backup = || {
+        assert!(!member.has_ended() && !member.log().contains("restarting"), "{activity:?}");
+        member.log().contains("save a backup now")
+    };
+    let acknowledged = delete_and_act(&plan, &data, EVERYTHING, activity, asks_for_backup).await;
+
+    plan.ctl("put late value").await.assert_failure("log was deleted");
+    assert_eq!(get(&plan.clients[0], "/readyz").await.status, 503);
+    assert_eq!(get(&plan.clients[0], "/livez").await.status, 200, "a kubelet must not restart the member");
+    plan.ctl(&format!("snapshot save {}", backup.display())).await.assert_success();
+    member.stop().await;
+    assert_eq!(fs::read_dir(&data).unwrap().count(), 0);
+
+    let plan = Plan::new(1, "restored");
+    let restore = format!("snapshot restore {} --data-dir {}", backup.display(), data.display());
+    let cluster = format!("--initial-cluster-token restored --initial-advertise-peer-urls {}", plan.peers[0]);
+    plan.ctl(&format!("{restore} --name member-0 {cluster}")).await.assert_success();
+    let _member = plan.start(0, &data);
+    assert_has_keys(&plan, &acknowledged).await;
+}
+
+/// Deletes files of a new cluster, and then goes on with the activity. Returns the keys of all acknowledged writes.
+async fn delete_and_act(
+    plan: &Plan,
+    data: &Path,
+    names: &[&str],
+    activity: Activity,
+    mut is_done: impl FnMut() -> bool,
+) -> Vec<String> {
+    plan.healthy().await;
+    let has_last_format = || fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#);
+    eventually!(has_last_format(), "the last entry of a new cluster").await;
+
+    let storage = plan.storage();
+    eventually!(storage.txn(put("first", "value")).await.is_ok()).await;
+    let mut acknowledged = vec!["first".to_owned()];
+    // After this, the log no longer has the first key.
+    eventually!(plan.ctl("defrag --purge-log").await.code == Some(0)).await;
+
+    delete(data, names);
+    if let Activity::BeginsLogSegment = activity {
+        plan.ctl("defrag --purge-log").await;
+    }
+
+    let mut random = Rng::new(1);
+    eventually!(every = Duration::from_millis(50), {
+        let key = format!("key-{}", random.below(u64::MAX));
+        // The state database needs a new file for the first large value that it can't compress.
+        let value: Vec<u8> = (0..256).flat_map(|_| random.below(u64::MAX).to_le_bytes()).collect();
+        if matches!(activity, Activity::Writes) && storage.txn(put(key.clone(), value)).await.is_ok() {
+            acknowledged.push(key);
+        }
+        is_done()
+    })
+    .await;
+    acknowledged
+}
+
+/// Deletes files and directories. They are moved away first, so that the member can't add to them meanwhile.
+fn delete(data: &Path, names: &[&str]) {
+    let trash = data.with_file_name("trash");
+    if names == EVERYTHING {
+        fs::rename(data, &trash).unwrap();
+    }
+    fs::create_dir_all(data).unwrap();
+    fs::create_dir_all(&trash).unwrap();
+
+    for name in names {
+        fs::rename(data.join(name), trash.join(name)).unwrap();
+    }
+    fs::remove_dir_all(trash).unwrap();
+}
+
+async fn assert_has_keys(plan: &Plan, acknowledged: &[String]) {
+    plan.healthy().await;
+    let stored = all_keys(&plan.storage()).await;
+    for key in acknowledged {
+        assert!(stored.iter().any(|stored| stored.key == key.as_bytes()), "{key} is lost");
+    }
+}
