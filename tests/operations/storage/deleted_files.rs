@@ -16,7 +16,7 @@ use std::time::Duration;
 enum Activity {
     Idle,
     Writes,
-    /// It can't create the segment, so its consensus stops.
+    /// It can't create the segment, so its consensus stops. Sometimes it misses its log just before that.
     BeginsLogSegment,
 }
 
@@ -26,7 +26,9 @@ const EVERYTHING: &[&str] = &[];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_that_was_not_removed_repairs_its_emptied_directory() {
-    join_all(ACTIVITIES.map(|activity| assert_repair(3, EVERYTHING, activity))).await;
+    for activity in ACTIVITIES {
+        assert_repair(3, EVERYTHING, activity).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -53,6 +55,31 @@ async fn sole_member_writes_deleted_data_again_from_its_open_files() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sole_member_with_an_emptied_directory_rejects_writes_and_can_be_backed_up() {
     join_all(ACTIVITIES.map(assert_rescue_by_backup)).await;
+}
+
+/// The learner has never started, as after a failed `kubeadm join`.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sole_voter_writes_its_data_back_on_request() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let plan = Plan::new(1, "back");
+    let mut member = plan.start(0, &data);
+    plan.healthy().await;
+    eventually!(has_last_format(&data)).await;
+    let learner = Plan::new(1, "learner");
+    plan.reconfigure(&format!("member add new --learner --peer-urls {}", learner.peers[0]))
+        .await
+        .assert_success();
+
+    let asks_for_file = || {
+        assert!(!member.has_ended() && !member.log().contains("restarting"));
+        member.log().contains("write-back")
+    };
+    let acknowledged = delete_and_act(&plan, &data, EVERYTHING, Activity::Writes, asks_for_file).await;
+
+    fs::write(data.join("write-back"), "").unwrap();
+    assert_has_keys(&plan, &acknowledged).await;
+    assert!(!data.join("write-back").exists());
 }
 
 /// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.
@@ -133,8 +160,7 @@ async fn delete_and_act(
     mut is_done: impl FnMut() -> bool,
 ) -> Vec<String> {
     plan.healthy().await;
-    let has_last_format = || fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#);
-    eventually!(has_last_format(), "the last entry of a new cluster").await;
+    eventually!(has_last_format(data)).await;
 
     let storage = plan.storage();
     eventually!(storage.txn(put("first", "value")).await.is_ok()).await;
@@ -161,6 +187,11 @@ async fn delete_and_act(
     acknowledged
 }
 
+/// Whether the member has applied the last entry of a new cluster.
+fn has_last_format(data: &Path) -> bool {
+    fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#)
+}
+
 /// Deletes files and directories. They are moved away first, so that the member can't add to them meanwhile.
 fn delete(data: &Path, names: &[&str]) {
     let trash = data.with_file_name("trash");
@@ -178,6 +209,7 @@ fn delete(data: &Path, names: &[&str]) {
 
 async fn assert_has_keys(plan: &Plan, acknowledged: &[String]) {
     plan.healthy().await;
+    eventually!(plan.storage().txn(put("last", "value")).await.is_ok(), "writes work again").await;
     let stored = all_keys(&plan.storage()).await;
     for key in acknowledged {
         assert!(stored.iter().any(|stored| stored.key == key.as_bytes()), "{key} is lost");

@@ -119,7 +119,7 @@ impl Check {
     }
 }
 
-/// Why this member can't help to elect a leader. No other member should be stopped meanwhile.
+/// Why this member can't do its part in the cluster. No other member should be stopped meanwhile.
 fn impairment(node: &Node) -> Option<String> {
     if node.awaits_repair() {
         return Some("this member has found damaged data, and restarts to repair it".to_owned());

@@ -444,6 +444,7 @@ impl Node {
         self.tasks.wait().await;
 
         // Last, when consensus has stopped and applies no more entries.
+        self.inner.save_last_entries().await;
         let store = Arc::clone(&self.inner.store);
         match executor::blocking(move || store.flush()).await {
             Ok(Ok(())) => {}

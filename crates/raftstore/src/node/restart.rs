@@ -1,11 +1,11 @@
-//! Stops a member that has found damage, so that its next start repairs it (see `recovery`). Two members must not
-//! restart: one that was removed from its cluster, and a sole member whose memory and open files are the last copy of
-//! its data.
+//! Stops a member that has found damage, so that its next start repairs it (see `recovery`). A member must not restart
+//! in two cases: if it was removed from its cluster, and while its memory and its open files are the only copy of the
+//! data.
 
-use super::recovery::has_no_peers;
 use super::repairs::Part;
 use super::{FatalError, Inner, Node};
 use crate::executor::{self, Device};
+use crate::files::remove_if_exists;
 use crate::snapshots::SnapshotError;
 use pintle_wire::pintle::command::ClusterVersion;
 use pintle_wire::pintle::command::command::Command;
@@ -15,16 +15,19 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Time for a program that has deleted the log to delete the other files. It would also delete those of a repair.
+/// Time for a running `rm -r` to finish, so that it does not delete the files of the repair, too.
 const DELETION_WAIT: Duration = Duration::from_secs(1);
 /// Timeout of a check whether files exist. A member must be able to stop while its disk hangs.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-const ONLY_COPY: &str = "this member's log was deleted, so it rejects writes. Its process has the only copy of the \
-                         data: run `pintle ctl snapshot save` before you stop it";
+/// The file with which an operator lets a sole voter write its data into a directory that was emptied.
+const WRITE_BACK_FILE: &str = "write-back";
+
+const ONLY_COPY: &str = "the storage rejects writes, because its Raft log was deleted. Don't stop its process, which \
+                         has the only copy of the data. If this error lasts, the output of that process says what to do";
 
 impl Node {
-    /// Why this member rejects all writes, if it has no peers and its log was deleted.
+    /// Why this member rejects all writes, if it is the sole voter and its log was deleted.
     pub fn write_refusal(&self) -> Option<&'static str> {
         self.inner.write_refusal.get().copied()
     }
@@ -48,23 +51,27 @@ impl Inner {
         self.look_up(|inner| inner.data_dir.is_emptied()).await
     }
 
-    async fn look_up(self: &Arc<Self>, is_missing: fn(&Inner) -> bool) -> bool {
-        matches!(
-            timeout(LOOKUP_TIMEOUT, self.on_disk(move |inner| Ok(is_missing(inner)))).await,
-            Ok(Ok(true))
-        )
+    async fn look_up(self: &Arc<Self>, check: fn(&Inner) -> bool) -> bool {
+        // A sole voter must not guess, because a wrong guess would lose its data.
+        let limit = if self.is_sole_voter() { Duration::MAX } else { LOOKUP_TIMEOUT };
+        let lookup = self.on_disk(move |inner| Ok(check(inner)));
+        matches!(timeout(limit, lookup).await, Ok(Ok(true)))
     }
 
     async fn prepare_repair(self: &Arc<Self>, mut part: Part, details: String) -> FatalError {
-        if self.is_sole_member() {
+        let is_sole_voter = self.is_sole_voter();
+        if is_sole_voter {
             part = self.save_only_copy(part, &details).await;
-        } else if self.is_log_deleted().await {
-            sleep(DELETION_WAIT).await;
         }
 
         self.is_damaged.store(true, Ordering::Relaxed);
-        if self.is_removed_before_repair().await {
-            return FatalError::Removed { member: self.identity.member };
+        if !is_sole_voter {
+            if self.is_log_deleted().await {
+                sleep(DELETION_WAIT).await;
+            }
+            if self.is_removed_before_repair().await {
+                return FatalError::Removed { member: self.identity.member };
+            }
         }
 
         tracing::error!(part = part.name(), details, "found damaged data; restarting to repair it");
@@ -82,11 +89,15 @@ impl Inner {
         FatalError::Damaged { part, details }
     }
 
-    fn is_sole_member(&self) -> bool {
-        has_no_peers(&self.member_file.contents(), Some(self.consensus.members().len()), false)
+    /// Learners don't count, because a write is acknowledged without them.
+    fn is_sole_voter(&self) -> bool {
+        let members = self.consensus.members().into_iter().map(|member| member.id);
+        let voters = members.filter(|id| !self.consensus.is_learner(*id));
+        // A member in doubt passes through earlier memberships while it catches up.
+        voters.eq([self.identity.member]) && self.consensus.doubt().is_none()
     }
 
-    /// Waits until the next start would find all data of this sole member. Returns the part that the start must repair.
+    /// Waits until the next start would find all data of this sole voter. Returns the part that the start must repair.
     async fn save_only_copy(self: &Arc<Self>, mut part: Part, details: &str) -> Part {
         loop {
             let is_log_deleted = self.is_log_deleted().await;
@@ -94,30 +105,40 @@ impl Inner {
                 part = Part::Log;
                 self.end_writes().await;
                 sleep(DELETION_WAIT).await;
-            }
-
-            if self.is_emptied().await {
-                // The member never tries again, because the next files there may be those of a restored backup.
-                tracing::error!(
-                    "the data directory was emptied; save a backup now, before this member stops"
-                );
-                return std::future::pending().await;
+                if self.is_emptied().await {
+                    self.wait_for_write_back().await;
+                }
             }
 
             executor::wait_for(Device::State).await;
             executor::wait_for(Device::Snapshots).await;
-            let Err(error) = self.on_disk(move |inner| inner.write_for_next_start(part)).await else {
-                return part;
-            };
+            let saved = self.on_disk(move |inner| inner.write_for_next_start(part, is_log_deleted)).await;
 
-            // Only a start can repair a state from which no snapshot can be written, but it needs the log for that.
-            let is_state_damaged = self.store.has_failed_read() || self.store.damage().is_some();
-            if is_state_damaged && !is_log_deleted {
-                return part;
+            let has_lost_more = self.is_log_deleted().await != is_log_deleted || self.is_emptied().await;
+            match saved {
+                _ if has_lost_more => {}
+                Ok(()) => return part,
+                Err(error) => {
+                    tracing::error!(details, %error, "data is damaged, and its repair needs a snapshot; save a backup now");
+                    sleep(self.resource_limits.scrub_rest).await;
+                }
             }
+        }
+    }
 
-            tracing::error!(details, %error, "data is damaged, and its repair needs a snapshot; save a backup now");
-            sleep(self.resource_limits.scrub_rest).await;
+    /// An emptied directory [has to stay empty](crate::files::refuse_emptied) until an operator asks for the data.
+    async fn wait_for_write_back(self: &Arc<Self>) {
+        tracing::error!(
+            "the data directory was emptied, and this process has the only copy of the data. To get the data back, \
+             create the empty file {}, or save a backup now",
+            self.data_dir.path().join(WRITE_BACK_FILE).display()
+        );
+
+        // Any other files there may be those of a restored backup, which this member must not touch.
+        let is_requested =
+            |inner: &Inner| inner.data_dir.files().list().is_ok_and(|names| names == [WRITE_BACK_FILE]);
+        while !self.look_up(is_requested).await {
+            sleep(DELETION_WAIT).await;
         }
     }
 
@@ -127,7 +148,9 @@ impl Inner {
             return;
         }
 
-        // This command changes nothing. If it fails or times out, so have the writes that were still before it.
+        self.no_new_members.get_or_init(|| ONLY_COPY);
+
+        // This command changes nothing. If it fails or times out, the writes before it can't be acknowledged either.
         let unchanged = ClusterVersion { version: self.store.cluster_version() };
         if let Err(error) = self.propose(Command::ClusterVersion(unchanged), None).await {
             tracing::debug!(%error, "the last writes before a repair have failed");
@@ -135,7 +158,7 @@ impl Inner {
     }
 
     /// Writes the files from which a start can repair `part`, unless they exist. Blocks.
-    fn write_for_next_start(&self, part: Part) -> io::Result<()> {
+    fn write_for_next_start(&self, part: Part, is_log_deleted: bool) -> io::Result<()> {
         // This creates the directory if it was deleted.
         self.data_dir.snapshot_files().map_err(io::Error::other)?;
 
@@ -146,8 +169,32 @@ impl Inner {
             None => Ok(()),
         };
         match saved {
-            Ok(()) | Err(SnapshotError::Empty) => self.repair_small_files(),
-            Err(error) => Err(io::Error::other(error)),
+            // A store that has stopped serves no backup either, so nothing is gained by waiting.
+            Ok(()) | Err(SnapshotError::Empty | SnapshotError::Stopped) => {}
+            // Only a start can repair a state from which no snapshot can be written, but it needs the log for that.
+            Err(SnapshotError::State(_) | SnapshotError::Disk(_)) if !is_log_deleted => {}
+            Err(error) => return Err(io::Error::other(error)),
+        }
+
+        if is_log_deleted {
+            // Without these files, a start can't know that the snapshot has all entries of the missing log.
+            self.repair_small_files()?;
+            self.member_file.change(|contents| contents.repairing = Some(part)).map_err(io::Error::other)?;
+            remove_if_exists(&*self.data_dir.files(), WRITE_BACK_FILE)?;
+        }
+        Ok(())
+    }
+
+    /// Saves the logins and lease checkpoints that a deleted log has got since the repair was prepared. The next start
+    /// would report them as lost. Call it when consensus has stopped.
+    pub(super) async fn save_last_entries(self: &Arc<Self>) {
+        if self.write_refusal.get().is_none() || !self.prepared_repair.initialized() {
+            return;
+        }
+
+        let saved = self.on_disk(|inner| inner.store.verified_snapshot().map_err(io::Error::other)).await;
+        if let Err(error) = saved {
+            tracing::warn!(%error, "can't save the last entries, which change no keys; the next start may report them as lost");
         }
     }
 }
