@@ -163,26 +163,13 @@ impl Pod<'_> {
 
     async fn record_pod_event(&self, actor: &Actor, uid: &str, reason: &str) -> Result<(), Failure> {
         let pod = Reference { api_version: "v1", kind: "Pod", name: &self.name(), uid };
-        self.record_event(actor, &pod, reason).await
+        let create = self.cluster.layout.event(self.replica_set, &pod, reason)?;
+        actor.send("create an Event", &create).await.map(drop)
     }
 
     async fn record_replica_set_event(&self, reason: &str) -> Result<(), Failure> {
-        let Cluster { layout, controller, .. } = self.cluster;
-        let replica_set = Reference {
-            api_version: "apps/v1",
-            kind: "ReplicaSet",
-            name: &layout.replica_set_name(self.replica_set),
-            uid: &layout.replica_set_uids[self.replica_set],
-        };
-        self.record_event(controller, &replica_set, reason).await
-    }
-
-    async fn record_event(&self, actor: &Actor, object: &Reference<'_>, reason: &str) -> Result<(), Failure> {
-        let layout = &self.cluster.layout;
-        let event = manifests::event(layout.namespace_of(self.replica_set), object, reason);
-
-        let create = Protobuf.create(layout.path(self.replica_set, "events"), &event)?;
-        actor.send("create an Event", &create).await.map(drop)
+        let create = self.cluster.layout.replica_set_event(self.replica_set, reason)?;
+        self.cluster.controller.send("create an Event", &create).await.map(drop)
     }
 
     /// Sends a write that contains the stamp, and waits until the watcher has its event.

@@ -1,8 +1,11 @@
 //! Names and places of a cluster's objects. Pods are numbered, and spread over the ReplicaSets in turn. The Pods of a
 //! ReplicaSet are on one node, and each ReplicaSet of a node is in another namespace.
 
-use crate::manifests::{self, set};
+use crate::encoding::Encoding::Protobuf;
+use crate::failure::Failure;
+use crate::manifests::{self, Reference, set};
 use pintle_meta::{ObjectMut, Value};
+use pintle_soak::Call;
 
 /// As in Kubernetes' scalability tests, there is a namespace for this many nodes.
 pub(super) const NODES_PER_NAMESPACE: usize = 100;
@@ -90,6 +93,23 @@ impl Layout {
         pod.set_meta("ownerReferences", Value::from_iter([owner]));
         set(&mut pod, &["metadata", "labels", "pod-template-hash"], format!("{replica_set:010x}"));
         pod
+    }
+
+    /// The request that creates an Event about an object in the namespace of a ReplicaSet.
+    pub(super) fn event(
+        &self,
+        replica_set: usize,
+        object: &Reference<'_>,
+        reason: &str,
+    ) -> Result<Call, Failure> {
+        let event = manifests::event(self.namespace_of(replica_set), object, reason);
+        Protobuf.create(self.path(replica_set, "events"), &event)
+    }
+
+    pub(super) fn replica_set_event(&self, replica_set: usize, reason: &str) -> Result<Call, Failure> {
+        let name = &self.replica_set_name(replica_set);
+        let uid = &self.replica_set_uids[replica_set];
+        self.event(replica_set, &Reference { api_version: "apps/v1", kind: "ReplicaSet", name, uid }, reason)
     }
 }
 

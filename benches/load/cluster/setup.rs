@@ -7,7 +7,7 @@ use crate::client::{Client, Pool};
 use crate::encoding::Encoding::{Json, Protobuf};
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
-use crate::manifests::{self, POD_CONFIG_MAP, Reference, set};
+use crate::manifests::{self, POD_CONFIG_MAP, set};
 use crate::namespaces::make_namespaces;
 use crate::progress::for_each;
 use pintle_transport::ApiEndpoint;
@@ -65,13 +65,7 @@ async fn create_replica_set(client: &mut Client, layout: &Layout, number: usize)
 }
 
 async fn create_event(client: &mut Client, layout: &Layout, number: usize) -> Result<(), Failure> {
-    let replica_set = number % layout.replica_sets;
-    let name = layout.replica_set_name(replica_set);
-    let uid = &layout.replica_set_uids[replica_set];
-    let object = Reference { api_version: "apps/v1", kind: "ReplicaSet", name: &name, uid };
-
-    let event = manifests::event(layout.namespace_of(replica_set), &object, "SuccessfulCreate");
-    client.discard(&Protobuf.create(layout.path(replica_set, "events"), &event)?).await
+    client.discard(&layout.replica_set_event(number % layout.replica_sets, "SuccessfulCreate")?).await
 }
 
 async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) -> Result<(), Failure> {
