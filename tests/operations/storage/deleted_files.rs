@@ -82,6 +82,34 @@ async fn sole_voter_writes_its_data_back_on_request() {
     assert!(!data.join("write-back").exists());
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sole_member_spares_a_restored_directory_and_saves_its_data_at_a_stop() {
+    let directory = Directory::new();
+    let [data, backup, restored] = ["data", "backup", "restored"].map(|name| directory.path().join(name));
+    let plan = Plan::new(1, "replaced");
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+    eventually!(has_last_format(&data)).await;
+    plan.ctl(&format!("snapshot save {}", backup.display())).await.assert_success();
+    plan.ctl(&format!("snapshot restore {} --data-dir {}", backup.display(), restored.display()))
+        .await
+        .assert_success();
+    let restored_identity = fs::read(restored.join("member.json")).unwrap();
+    plan.ctl("put later value").await.assert_success();
+
+    delete(&data, EVERYTHING);
+    fs::rename(&restored, &data).unwrap();
+    eventually!(member.log().contains("write-back") || member.log().contains("restarting")).await;
+    assert!(fs::read(data.join("member.json")).unwrap() == restored_identity, "{}", member.log());
+
+    // With any file in the directory, a stop writes the data back.
+    delete(&data, EVERYTHING);
+    fs::write(data.join("misspelled"), "").unwrap();
+    member.stop().await;
+    let _member = plan.start(0, &data);
+    assert_has_keys(&plan, &["later".to_owned()]).await;
+}
+
 /// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn removed_member_leaves_its_emptied_directory_empty() {

@@ -64,6 +64,11 @@ pub trait DataDir: Debug + Send + Sync {
         false
     }
 
+    /// Whether another data directory has taken the place of this one, for example a restored backup. Blocks.
+    fn is_replaced(&self) -> bool {
+        false
+    }
+
     /// Returns the directory of the log and creates it if necessary. This is the only way for a running member to put
     /// something into a data directory that was emptied. After that, the other methods work again.
     ///
@@ -114,6 +119,10 @@ impl DataDir for LocalDataDir {
 
     fn is_emptied(&self) -> bool {
         is_emptied(self.own_path())
+    }
+
+    fn is_replaced(&self) -> bool {
+        self.has_foreign_lock()
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

@@ -20,6 +20,7 @@ use rustix::fs::{FlockOperation, flock};
 use std::ffi::CStr;
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Names of all files and directories in the data directory.
@@ -40,7 +41,7 @@ const NAMES: [&CStr; 9] = [
 pub(crate) struct LocalDataDir {
     path: PathBuf,
     /// Lock on the directory. `None` if the directory was never used and is only read.
-    _lock: Option<File>,
+    lock: Option<File>,
 }
 
 impl LocalDataDir {
@@ -94,7 +95,7 @@ impl LocalDataDir {
         match File::open(path.join("lock")) {
             Ok(lock) => LocalDataDir::with_lock(path, lock),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Ok(LocalDataDir { path: path.to_owned(), _lock: None })
+                Ok(LocalDataDir { path: path.to_owned(), lock: None })
             }
             Err(source) => Err(DataDirError::Io { path: path.join("lock"), source }),
         }
@@ -102,10 +103,17 @@ impl LocalDataDir {
 
     fn with_lock(path: &Path, lock: File) -> Result<LocalDataDir, DataDirError> {
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(LocalDataDir { path: path.to_owned(), _lock: Some(lock) }),
+            Ok(()) => Ok(LocalDataDir { path: path.to_owned(), lock: Some(lock) }),
             Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::InUse(path.to_owned())),
             Err(error) => Err(DataDirError::Io { path: path.join("lock"), source: error.into() }),
         }
+    }
+
+    /// Whether the directory has another lock file than the one that this process has locked.
+    pub(super) fn has_foreign_lock(&self) -> bool {
+        let own = self.lock.as_ref().and_then(|lock| lock.metadata().ok());
+        let found = self.path.join("lock").metadata().ok();
+        own.zip(found).is_some_and(|(own, found)| own.ino() != found.ino())
     }
 
     pub(crate) fn own_path(&self) -> &Path {

@@ -77,15 +77,7 @@ impl Inner {
     /// Encodes a command if all members support it and it is not too large.
     fn command(&self, body: command::Command, user: Option<&str>) -> Result<Bytes> {
         self.check_capable(&body)?;
-
-        if self.corrupt.is_raised() && !changes_no_keys(&body) {
-            return Err(Error::NotApplied(Reason::Corrupt).into());
-        }
-        if let Some(&refusal) = self.write_refusal.get()
-            && !changes_no_keys(&body)
-        {
-            return Err(Error::NotApplied(Reason::Unavailable(refusal.into())).into());
-        }
+        self.check_writable(&body).map_err(Error::NotApplied)?;
 
         let mut command = Command { command: Some(body), ..Command::default() };
         if self.store.cluster_version() >= Rights::CLUSTER_VERSION {
@@ -99,6 +91,17 @@ impl Inner {
             return Err(Error::TooLarge.into());
         }
         Ok(command)
+    }
+
+    /// Rejects a change of keys during a CORRUPT alarm, and after the log of a sole voter was deleted.
+    fn check_writable(&self, body: &command::Command) -> std::result::Result<(), Reason> {
+        if changes_no_keys(body) {
+            return Ok(());
+        }
+        if self.corrupt.is_raised() {
+            return Err(Reason::Corrupt);
+        }
+        self.write_refusal.get().map_or(Ok(()), |&refusal| Err(Reason::Unavailable(refusal.into())))
     }
 
     async fn propose_counted(
@@ -242,9 +245,8 @@ impl Inner {
         let body = check_forwarded(&request.command)
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
-        if self.corrupt.is_raised() && !changes_no_keys(&body) {
-            return Err(PeerError::Rejected(Rejection::Unavailable(Reason::Corrupt.to_string())));
-        }
+        self.check_writable(&body)
+            .map_err(|why| PeerError::Rejected(Rejection::Unavailable(why.to_string())))?;
         drop(body);
 
         // Consensus would return the same error, but too late: a former leader may first reject the command for lack

@@ -19,6 +19,8 @@ use tokio::time::{sleep, timeout};
 const DELETION_WAIT: Duration = Duration::from_secs(1);
 /// Timeout of a check whether files exist. A member must be able to stop while its disk hangs.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval at which a member that waits for an operator repeats its message.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The file with which an operator lets a sole voter write its data into a directory that was emptied.
 const WRITE_BACK_FILE: &str = "write-back";
@@ -78,12 +80,16 @@ impl Inner {
 
         // The next start may find nothing after an error of the disk, and still has to count the repair.
         let recording = self.on_disk(move |inner| {
+            if inner.data_dir.is_replaced() {
+                return Ok(());
+            }
+
             // An emptied directory accepts no file before this.
-            let reopened = inner.data_dir.log_files();
+            let reopened = inner.data_dir.log_files().map(drop);
             let recorded = inner.member_file.change(|contents| contents.repairing = Some(part));
             recorded.and(reopened).map_err(io::Error::other)
         });
-        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(_))) {
+        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(()))) {
             tracing::warn!("can't record a repair; the metric may not count it");
         }
         FatalError::Damaged { part, details }
@@ -100,12 +106,12 @@ impl Inner {
     /// Waits until the next start would find all data of this sole voter. Returns the part that the start must repair.
     async fn save_only_copy(self: &Arc<Self>, mut part: Part, details: &str) -> Part {
         loop {
-            let is_log_deleted = self.is_log_deleted().await;
+            let is_log_deleted = self.look_up(Inner::has_lost_log).await;
             if is_log_deleted {
                 part = Part::Log;
                 self.end_writes().await;
                 sleep(DELETION_WAIT).await;
-                if self.is_emptied().await {
+                if self.look_up(Inner::has_lost_directory).await {
                     self.wait_for_write_back().await;
                 }
             }
@@ -114,10 +120,13 @@ impl Inner {
             executor::wait_for(Device::Snapshots).await;
             let saved = self.on_disk(move |inner| inner.write_for_next_start(part, is_log_deleted)).await;
 
-            let has_lost_more = self.is_log_deleted().await != is_log_deleted || self.is_emptied().await;
+            let has_lost_more = self.look_up(Inner::has_lost_log).await != is_log_deleted
+                || self.look_up(Inner::has_lost_directory).await;
             match saved {
                 _ if has_lost_more => {}
                 Ok(()) => return part,
+                // A damaged state yields no backup either, and a start may rebuild it from an older snapshot.
+                Err(_) if !is_log_deleted && self.store.damage().is_some() => return part,
                 Err(error) => {
                     tracing::error!(details, %error, "data is damaged, and its repair needs a snapshot; save a backup now");
                     sleep(self.resource_limits.scrub_rest).await;
@@ -128,18 +137,39 @@ impl Inner {
 
     /// An emptied directory [has to stay empty](crate::files::refuse_emptied) until an operator asks for the data.
     async fn wait_for_write_back(self: &Arc<Self>) {
-        tracing::error!(
-            "the data directory was emptied, and this process has the only copy of the data. To get the data back, \
-             create the empty file {}, or save a backup now",
-            self.data_dir.path().join(WRITE_BACK_FILE).display()
-        );
+        let permitted = async || {
+            while !self.look_up(Inner::may_write_back).await {
+                sleep(DELETION_WAIT).await;
+            }
+        };
 
-        // Any other files there may be those of a restored backup, which this member must not touch.
-        let is_requested =
-            |inner: &Inner| inner.data_dir.files().list().is_ok_and(|names| names == [WRITE_BACK_FILE]);
-        while !self.look_up(is_requested).await {
-            sleep(DELETION_WAIT).await;
+        loop {
+            tracing::error!(
+                "the data directory was emptied or replaced, and this process has the only copy of the data. To get \
+                 the data back, move any other member's files away and create the empty file {}, or save a backup now",
+                self.data_dir.path().join(WRITE_BACK_FILE).display()
+            );
+            if timeout(REMINDER_INTERVAL, permitted()).await.is_ok() {
+                return;
+            }
         }
+    }
+
+    /// Whether an operator has asked for the data, or has moved the original files back. Blocks.
+    fn may_write_back(&self) -> bool {
+        let names = self.data_dir.files().list();
+        let is_requested = names.is_ok_and(|names| names.iter().any(|name| name == WRITE_BACK_FILE));
+        (is_requested && !self.data_dir.is_replaced()) || !self.has_lost_log()
+    }
+
+    /// Blocks.
+    fn has_lost_log(&self) -> bool {
+        self.log_scrubber.is_newest_segment_missing() || self.has_lost_directory()
+    }
+
+    /// Blocks.
+    fn has_lost_directory(&self) -> bool {
+        self.data_dir.is_emptied() || self.data_dir.is_replaced()
     }
 
     /// Rejects new writes, and waits until the state has all those that can still be acknowledged.
@@ -185,16 +215,15 @@ impl Inner {
         Ok(())
     }
 
-    /// Saves the logins and lease checkpoints that a deleted log has got since the repair was prepared. The next start
-    /// would report them as lost. Call it when consensus has stopped.
+    /// Saves the data of a sole voter with a deleted log once more, when consensus has stopped. A signal may have
+    /// interrupted the repair, and logins and lease checkpoints may have followed its snapshot.
     pub(super) async fn save_last_entries(self: &Arc<Self>) {
-        if self.write_refusal.get().is_none() || !self.prepared_repair.initialized() {
+        if self.write_refusal.get().is_none() || self.look_up(Inner::has_lost_directory).await {
             return;
         }
 
-        let saved = self.on_disk(|inner| inner.store.verified_snapshot().map_err(io::Error::other)).await;
-        if let Err(error) = saved {
-            tracing::warn!(%error, "can't save the last entries, which change no keys; the next start may report them as lost");
+        if let Err(error) = self.on_disk(|inner| inner.write_for_next_start(Part::Log, true)).await {
+            tracing::error!(%error, "can't save the entries of the deleted log; the next start says what is lost");
         }
     }
 }
