@@ -1,6 +1,7 @@
 //! Free ports of the loopback interface.
 
 use parking_lot::Mutex;
+use socket2::{Domain, Socket, Type};
 use std::collections::VecDeque;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -56,7 +57,7 @@ impl Blocks {
     fn free_port(&mut self) -> io::Result<u16> {
         for _ in PORTS {
             match self.unused.next() {
-                Some(port) if listen(port)?.is_some() => return Ok(port),
+                Some(port) if unless_in_use(probe(port))?.is_some() => return Ok(port),
                 Some(_in_use) => {}
                 None => self.try_next_block()?,
             }
@@ -71,7 +72,7 @@ impl Blocks {
         self.tried = self.tried.wrapping_add(1);
 
         let first = PORTS.start + block as u16 * BLOCK_PORTS;
-        let Some(claim) = listen(first)? else { return Ok(()) };
+        let Some(claim) = unless_in_use(TcpListener::bind((Ipv4Addr::LOCALHOST, first)))? else { return Ok(()) };
         self.unused = first + 1..first + BLOCK_PORTS;
 
         self.claims.push_back(claim);
@@ -82,10 +83,18 @@ impl Blocks {
     }
 }
 
+/// Binds a port, but does not listen on it. A program that another thread starts has a copy of the socket for a moment,
+/// and a copy that listens would keep the server from binding the port.
+fn probe(port: u16) -> io::Result<()> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())
+}
+
 /// Returns `None` if the port is in use.
-fn listen(port: u16) -> io::Result<Option<TcpListener>> {
-    match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-        Ok(listener) => Ok(Some(listener)),
+fn unless_in_use<T>(bound: io::Result<T>) -> io::Result<Option<T>> {
+    match bound {
+        Ok(bound) => Ok(Some(bound)),
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => Ok(None),
         Err(error) => Err(error),
     }
@@ -103,6 +112,21 @@ mod tests {
         let more = free_ports(20).unwrap();
         let different: HashSet<_> = first.iter().chain(&more).collect();
         assert_eq!(different.len(), 23);
+    }
+
+    #[test]
+    fn a_port_can_be_bound_at_once_while_another_thread_starts_programs() {
+        let starts = std::thread::spawn(|| {
+            for _ in 0..200 {
+                std::process::Command::new("true").status().unwrap();
+            }
+        });
+
+        let mut blocks = Blocks::new();
+        for _ in 0..1000 {
+            TcpListener::bind((Ipv4Addr::LOCALHOST, blocks.free_port().unwrap())).unwrap();
+        }
+        starts.join().unwrap();
     }
 
     #[test]
