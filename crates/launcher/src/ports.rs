@@ -72,7 +72,9 @@ impl Blocks {
         self.tried = self.tried.wrapping_add(1);
 
         let first = PORTS.start + block as u16 * BLOCK_PORTS;
-        let Some(claim) = unless_in_use(TcpListener::bind((Ipv4Addr::LOCALHOST, first)))? else { return Ok(()) };
+        let Some(claim) = unless_in_use(TcpListener::bind((Ipv4Addr::LOCALHOST, first)))? else {
+            return Ok(());
+        };
         self.unused = first + 1..first + BLOCK_PORTS;
 
         self.claims.push_back(claim);

@@ -233,3 +233,54 @@ pub(super) fn written_len(mut bytes: &[u8]) -> usize {
     }
     bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compression::Compression;
+    use crate::files::{Files, MemoryFiles, SystemFiles};
+    use crate::log::{Entry, Log, Options, WitnessLocation, segment};
+    use std::sync::Arc;
+
+    fn read(segments: impl Files + 'static, witness: MemoryFiles) -> FoundLog {
+        let witness = WitnessLocation { directory: Arc::new(witness), is_expected: false };
+        let options = Options { segment_bytes: 8192, ..Options::default() };
+        FoundLog::read(Arc::new(segments), Some(witness), options).unwrap()
+    }
+
+    /// Returns whether the entry was acknowledged.
+    fn append(log: &mut Log, index: u64, bytes: usize) -> bool {
+        let (sender, outcome) = std::sync::mpsc::sync_channel(1);
+        let entry = Entry { index, payload: vec![1; bytes].into() };
+        log.append(vec![entry], Box::new(move |outcome| sender.send(outcome.is_ok()).unwrap()));
+        outcome.recv().unwrap()
+    }
+
+    #[test]
+    fn records_that_are_zeroed_together_with_the_marker_are_damage_after_a_power_loss() {
+        let (segments, witness) = (MemoryFiles::new(), MemoryFiles::new());
+        let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
+        assert!((0..6).all(|index| append(&mut log, index, 1100)));
+
+        let segments = segments.after_power_loss(|| false);
+        segments.open(&segment::name(1)).unwrap().write_at(&[0; 4096], 4096).unwrap();
+
+        let end = read(segments, witness.after_power_loss(|| false)).end();
+        assert_eq!((end.condition, end.synced), (EndCondition::Damaged, 5));
+    }
+
+    #[test]
+    fn the_end_of_a_log_is_known_after_its_deletion_has_failed_a_write() {
+        let (directory, witness) = (tempfile::tempdir().unwrap(), MemoryFiles::new());
+        let found = read(SystemFiles::existing(directory.path()), witness.clone());
+        let mut log = found.open(None, Compression::default()).unwrap();
+
+        assert!(append(&mut log, 0, 100));
+        directory.close().unwrap();
+        assert!(append(&mut log, 1, 100));
+        assert!(!append(&mut log, 2, 8192), "it needs a new segment");
+        drop(log);
+
+        assert_eq!(read(MemoryFiles::new(), witness).end().written, Some(1));
+    }
+}

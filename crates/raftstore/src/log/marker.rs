@@ -16,6 +16,8 @@ use std::io;
 
 /// Length and alignment of a marker. So it lies within one sector, which a disk writes completely or not at all.
 const BYTES: u64 = 64;
+/// Size of a block of the file system, which damage may destroy as a whole.
+const BLOCK: u64 = 4096;
 /// Bytes that the checksum covers.
 const CONTENT: usize = 4 * size_of::<u64>();
 
@@ -75,6 +77,11 @@ impl Marker {
 /// Offset of the marker in a segment of `size` bytes. The records end before it.
 pub(super) fn offset(size: u64) -> u64 {
     (size / BYTES).saturating_sub(1) * BYTES
+}
+
+/// Offset of the block that has the marker.
+pub(super) fn block_offset(size: u64) -> u64 {
+    offset(size) / BLOCK * BLOCK
 }
 
 /// Size of the smallest segment that has space for this many bytes of records, and for its marker.

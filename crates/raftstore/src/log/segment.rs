@@ -104,6 +104,12 @@ impl Segments {
         open.last = open.last.max(last);
         self.last = last;
         self.witness.note_end(written)?;
+
+        // One zeroed block would destroy these records together with their marker, so only the witness can show that.
+        if written.offset > marker::block_offset(open.size) {
+            self.witness.save(|_| ())?;
+            backlog.note_sync();
+        }
         Ok(Written { segment: SegmentFile { number: open.number, file: Arc::clone(&open.file) }, offset })
     }
 

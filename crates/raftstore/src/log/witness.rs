@@ -5,9 +5,9 @@
 //! log.end   crc32c u32 | segment u64 | offset u64 | last u64 | last record u64 | closed u8 | length u32, vote | zeros
 //! ```
 //!
-//! It is synced before a vote is acknowledged, before a new segment gets entries, and when the log is opened and
-//! closed. After each record it is updated without a sync. So a log that ends before its witness says is damaged,
-//! unless a volatile cache has lost a part of its last record.
+//! It is synced before a vote is acknowledged, before a new segment gets entries, after each record in the last block of
+//! a segment, and when the log is opened and closed. After any other record it is updated without a sync. So a log that
+//! ends before its witness says is damaged, unless a volatile cache has lost a part of its last record.
 
 use super::marker::RecordsEnd;
 use crate::files::{File, Files, is_disk_full, read_small_file};
