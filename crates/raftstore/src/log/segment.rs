@@ -105,7 +105,7 @@ impl Segments {
         self.last = last;
         self.witness.note_end(written)?;
 
-        // One zeroed block would destroy these records together with their marker, so only the witness can show that.
+        // One zeroed block would destroy these records and their marker, so only the witness can show their loss.
         if written.offset > marker::block_offset(open.size) {
             self.witness.save(|_| ())?;
             backlog.note_sync();

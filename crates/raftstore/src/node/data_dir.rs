@@ -122,7 +122,7 @@ impl DataDir for LocalDataDir {
     }
 
     fn is_replaced(&self) -> bool {
-        self.has_foreign_lock()
+        self.has_foreign_log()
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

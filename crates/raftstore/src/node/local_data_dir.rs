@@ -42,6 +42,8 @@ pub(crate) struct LocalDataDir {
     path: PathBuf,
     /// Lock on the directory. `None` if the directory was never used and is only read.
     lock: Option<File>,
+    /// The directory of the log. It stays open, so that no other directory gets its inode number.
+    log: Option<File>,
 }
 
 impl LocalDataDir {
@@ -95,7 +97,7 @@ impl LocalDataDir {
         match File::open(path.join("lock")) {
             Ok(lock) => LocalDataDir::with_lock(path, lock),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Ok(LocalDataDir { path: path.to_owned(), lock: None })
+                Ok(LocalDataDir { path: path.to_owned(), lock: None, log: None })
             }
             Err(source) => Err(DataDirError::Io { path: path.join("lock"), source }),
         }
@@ -103,17 +105,27 @@ impl LocalDataDir {
 
     fn with_lock(path: &Path, lock: File) -> Result<LocalDataDir, DataDirError> {
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(LocalDataDir { path: path.to_owned(), lock: Some(lock) }),
+            Ok(()) => Ok(LocalDataDir {
+                path: path.to_owned(),
+                lock: Some(lock),
+                log: File::open(path.join("log")).ok(),
+            }),
             Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::InUse(path.to_owned())),
             Err(error) => Err(DataDirError::Io { path: path.join("lock"), source: error.into() }),
         }
     }
 
-    /// Whether the directory has another lock file than the one that this process has locked.
-    pub(super) fn has_foreign_lock(&self) -> bool {
-        let own = self.lock.as_ref().and_then(|lock| lock.metadata().ok());
-        let found = self.path.join("lock").metadata().ok();
-        own.zip(found).is_some_and(|(own, found)| own.ino() != found.ino())
+    /// Whether the directory has a log, and neither that log nor the lock is the one that this process has opened.
+    pub(super) fn has_foreign_log(&self) -> bool {
+        let is_own = |own: &Option<File>, name| {
+            let own = own.as_ref().and_then(|own| own.metadata().ok());
+            let found = self.path.join(name).metadata().ok();
+            own.zip(found).is_some_and(|(own, found)| own.ino() == found.ino())
+        };
+        if is_own(&self.lock, "lock") || is_own(&self.log, "log") {
+            return false;
+        }
+        self.log().read_dir().is_ok_and(|mut segments| segments.next().is_some())
     }
 
     pub(crate) fn own_path(&self) -> &Path {
@@ -174,6 +186,24 @@ mod tests {
 
         directory.log_files().unwrap();
         assert_eq!(writes(), [true; 3]);
+    }
+
+    #[test]
+    fn only_another_log_makes_a_directory_a_replaced_one() {
+        let path = tempfile::TempDir::new().unwrap();
+        let directory = LocalDataDir::lock(path.path()).unwrap();
+        let create = |name| fs::write(path.path().join(name), "").unwrap();
+
+        create("log/1");
+        fs::remove_file(path.path().join("lock")).unwrap();
+        create("lock");
+        assert!(!directory.is_replaced());
+
+        fs::remove_dir_all(&path).unwrap();
+        directory.log_files().unwrap();
+        assert!(!directory.is_replaced());
+        create("log/1");
+        assert!(directory.is_replaced());
     }
 
     #[test]

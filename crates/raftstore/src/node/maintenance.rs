@@ -33,10 +33,11 @@ impl Inner {
         executor::wait_for(Device::State).await;
         executor::wait_for(Device::Snapshots).await;
 
-        let store = Arc::clone(&self.store);
+        let (store, data_dir) = (Arc::clone(&self.store), Arc::clone(&self.data_dir));
         let unavailable = |why: String| NodeError::from(Error::NotApplied(Reason::Unavailable(why.into())));
-        let written = executor::blocking(move || store.snapshot()).await;
+        let written = executor::blocking(move || (!data_dir.is_replaced()).then(|| store.snapshot())).await;
         let written = written.map_err(|error| unavailable(error.to_string()))?;
+        let written = written.ok_or_else(|| unavailable("the data directory was replaced".to_owned()))?;
         let file = written.map_err(|error| match error {
             SnapshotError::NoSpace { .. } => Error::NoSpace.into(),
             error => unavailable(error.to_string()),

@@ -46,7 +46,7 @@ impl Inner {
 
     /// Whether the file to which the log is written no longer exists. Writes to it still succeed.
     pub(super) async fn is_log_deleted(self: &Arc<Self>) -> bool {
-        self.look_up(|inner| inner.log_scrubber.is_newest_segment_missing()).await
+        self.look_up(Inner::has_lost_log).await
     }
 
     pub(super) async fn is_emptied(self: &Arc<Self>) -> bool {
@@ -106,7 +106,7 @@ impl Inner {
     /// Waits until the next start would find all data of this sole voter. Returns the part that the start must repair.
     async fn save_only_copy(self: &Arc<Self>, mut part: Part, details: &str) -> Part {
         loop {
-            let is_log_deleted = self.look_up(Inner::has_lost_log).await;
+            let is_log_deleted = self.is_log_deleted().await;
             if is_log_deleted {
                 part = Part::Log;
                 self.end_writes().await;
@@ -120,7 +120,7 @@ impl Inner {
             executor::wait_for(Device::Snapshots).await;
             let saved = self.on_disk(move |inner| inner.write_for_next_start(part, is_log_deleted)).await;
 
-            let has_lost_more = self.look_up(Inner::has_lost_log).await != is_log_deleted
+            let has_lost_more = self.is_log_deleted().await != is_log_deleted
                 || self.look_up(Inner::has_lost_directory).await;
             match saved {
                 _ if has_lost_more => {}
@@ -146,7 +146,7 @@ impl Inner {
         loop {
             tracing::error!(
                 "the data directory was emptied or replaced, and this process has the only copy of the data. To get \
-                 the data back, move any other member's files away and create the empty file {}, or save a backup now",
+                 the data back, move all files out of it and create the empty file {}, or save a backup now",
                 self.data_dir.path().join(WRITE_BACK_FILE).display()
             );
             if timeout(REMINDER_INTERVAL, permitted()).await.is_ok() {
@@ -162,9 +162,9 @@ impl Inner {
         (is_requested && !self.data_dir.is_replaced()) || !self.has_lost_log()
     }
 
-    /// Blocks.
+    /// A replaced directory may have a segment with the same name. Blocks.
     fn has_lost_log(&self) -> bool {
-        self.log_scrubber.is_newest_segment_missing() || self.has_lost_directory()
+        self.log_scrubber.is_newest_segment_missing() || self.data_dir.is_replaced()
     }
 
     /// Blocks.

@@ -160,7 +160,11 @@ impl Pass {
         &self,
         work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
     ) -> Result<T, Interruption> {
-        self.inner.on_disk(work).await.map_err(Interruption::Error)
+        // The scrub would take the files of a restored backup for damaged ones, and overwrite them.
+        let guarded =
+            |inner: &Inner| if inner.data_dir.is_replaced() { Ok(None) } else { work(inner).map(Some) };
+        let done = self.inner.on_disk(guarded).await.map_err(Interruption::Error)?;
+        done.ok_or_else(|| Interruption::Damage("the data directory was replaced".to_owned()))
     }
 }
 
