@@ -2,6 +2,7 @@
 
 use super::config_map;
 use crate::fixtures::CONFIG_MAPS;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Protocol, TOKEN};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -79,7 +80,8 @@ async fn open_requests_finish_after_the_port_is_closed() {
     assert_eq!(server.get("/version").await.status, 200);
 
     server.terminate();
-    while tokio::net::TcpStream::connect(server.address()).await.is_ok() {}
+    // The port stays open while connections are queued, so the attempts need pauses.
+    eventually!(tokio::net::TcpStream::connect(server.address()).await.is_err()).await;
     let written = finish_write(open).await;
     assert!(written.starts_with("HTTP/1.1 201"), "{written}");
     assert_eq!(server.ended().await.0, Some(0));
