@@ -22,6 +22,8 @@ use std::path::Path;
 
 /// Time within which an undisturbed API server must acknowledge a write while storage has a healthy majority.
 const WRITE_WITHIN: u64 = Bound::FAILOVER.tight.as_secs() * SECOND;
+/// Time for which a new API server waits on purpose if only one of its three endpoints responds, and has no data.
+const EMPTY_MINORITY_WAIT: u64 = 20 * SECOND;
 /// Factor for the memory and log limits of the members, which are made for values of a few bytes.
 const STORAGE_SCALE: u64 = 64;
 
@@ -154,13 +156,17 @@ impl ControlPlane {
     }
 
     fn check_progress(&mut self) {
+        let is_sole_voter = |node: Node| node.voter_sets().iter().all(|voters| voters.len() == 1);
         for index in 0..self.servers.len() {
-            if self.time_without_progress(index) > WRITE_WITHIN {
+            let may_wait =
+                self.probes.last_acknowledged(index) == 0 && self.newest_node().is_some_and(is_sole_voter);
+            let limit = if may_wait { WRITE_WITHIN + EMPTY_MINORITY_WAIT } else { WRITE_WITHIN };
+            if self.time_without_progress(index) > limit {
                 self.storage.violations.push(format!(
                     "API server {} has acknowledged no write for {} s until {} ms, although it is connected to a \
                      healthy majority; its last failure: {}",
                     self.servers[index].address,
-                    WRITE_WITHIN / SECOND,
+                    limit / SECOND,
                     self.net.now() / 1000,
                     self.probes.last_failure(index),
                 ));
