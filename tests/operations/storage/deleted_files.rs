@@ -85,7 +85,9 @@ async fn sole_voter_writes_its_data_back_on_request() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sole_member_spares_a_restored_directory_and_saves_its_data_at_a_stop() {
     let directory = Directory::new();
-    let [data, backup, restored] = ["data", "backup", "restored"].map(|name| directory.path().join(name));
+    let data = directory.path().join("data");
+    let backup = directory.path().join("backup");
+    let restored = directory.path().join("restored");
     let plan = Plan::new(1, "replaced");
     let member = plan.start(0, &data);
     plan.healthy().await;
@@ -154,7 +156,8 @@ async fn assert_repair(count: usize, names: &[&str], activity: Activity) {
 /// Empties the directory of a sole member, and takes the steps that the manual describes.
 async fn assert_rescue_by_backup(activity: Activity) {
     let directory = Directory::new();
-    let (data, backup) = (directory.path().join("data"), directory.path().join("backup"));
+    let data = directory.path().join("data");
+    let backup = directory.path().join("backup");
     let plan = Plan::new(1, "sole");
     let mut member = plan.start(0, &data);
 

@@ -258,7 +258,8 @@ mod tests {
 
     #[test]
     fn records_that_are_zeroed_together_with_the_marker_are_damage_after_a_power_loss() {
-        let (segments, witness) = (MemoryFiles::new(), MemoryFiles::new());
+        let segments = MemoryFiles::new();
+        let witness = MemoryFiles::new();
         let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
         assert!((0..6).all(|index| append(&mut log, index, 1100)));
 
@@ -271,7 +272,8 @@ mod tests {
 
     #[test]
     fn the_end_of_a_log_is_known_after_its_deletion_has_failed_a_write() {
-        let (directory, witness) = (tempfile::tempdir().unwrap(), MemoryFiles::new());
+        let directory = tempfile::tempdir().unwrap();
+        let witness = MemoryFiles::new();
         let found = read(SystemFiles::existing(directory.path()), witness.clone());
         let mut log = found.open(None, Compression::default()).unwrap();
 

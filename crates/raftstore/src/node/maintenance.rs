@@ -29,13 +29,12 @@ const IDLE_SPACE_TICK: Duration = Duration::from_secs(1);
 impl Inner {
     /// Writes a snapshot and then passes it to consensus, which would stop if it could not write one. Returns the index
     /// of its last entry.
-    pub(super) async fn write_snapshot(&self) -> Result<u64> {
+    pub(super) async fn write_snapshot(self: &Arc<Self>) -> Result<u64> {
         executor::wait_for(Device::State).await;
         executor::wait_for(Device::Snapshots).await;
 
-        let (store, data_dir) = (Arc::clone(&self.store), Arc::clone(&self.data_dir));
         let unavailable = |why: String| NodeError::from(Error::NotApplied(Reason::Unavailable(why.into())));
-        let written = executor::blocking(move || (!data_dir.is_replaced()).then(|| store.snapshot())).await;
+        let written = self.on_disk_unless_replaced(|inner| Ok(inner.store.snapshot())).await;
         let written = written.map_err(|error| unavailable(error.to_string()))?;
         let written = written.ok_or_else(|| unavailable("the data directory was replaced".to_owned()))?;
         let file = written.map_err(|error| match error {

@@ -79,17 +79,13 @@ impl Inner {
         tracing::error!(part = part.name(), details, "found damaged data; restarting to repair it");
 
         // The next start may find nothing after an error of the disk, and still has to count the repair.
-        let recording = self.on_disk(move |inner| {
-            if inner.data_dir.is_replaced() {
-                return Ok(());
-            }
-
+        let recording = self.on_disk_unless_replaced(move |inner| {
             // An emptied directory accepts no file before this.
-            let reopened = inner.data_dir.log_files().map(drop);
+            let reopened = inner.data_dir.log_files();
             let recorded = inner.member_file.change(|contents| contents.repairing = Some(part));
             recorded.and(reopened).map_err(io::Error::other)
         });
-        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(()))) {
+        if !matches!(timeout(self.timeouts.election, recording).await, Ok(Ok(_))) {
             tracing::warn!("can't record a repair; the metric may not count it");
         }
         FatalError::Damaged { part, details }

@@ -161,9 +161,7 @@ impl Pass {
         work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
     ) -> Result<T, Interruption> {
         // The scrub would take the files of a restored backup for damaged ones, and overwrite them.
-        let guarded =
-            |inner: &Inner| if inner.data_dir.is_replaced() { Ok(None) } else { work(inner).map(Some) };
-        let done = self.inner.on_disk(guarded).await.map_err(Interruption::Error)?;
+        let done = self.inner.on_disk_unless_replaced(work).await.map_err(Interruption::Error)?;
         done.ok_or_else(|| Interruption::Damage("the data directory was replaced".to_owned()))
     }
 }
@@ -229,6 +227,20 @@ impl Inner {
     ) -> io::Result<T> {
         let inner = Arc::clone(self);
         executor::blocking(move || work(&inner)).await.map_err(io::Error::other)?
+    }
+
+    /// As [`on_disk`](Self::on_disk), but does nothing and returns `None` if the data directory was replaced.
+    pub(super) async fn on_disk_unless_replaced<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<Option<T>> {
+        let guarded = |inner: &Inner| {
+            if inner.data_dir.is_replaced() {
+                return Ok(None);
+            }
+            work(inner).map(Some)
+        };
+        self.on_disk(guarded).await
     }
 
     /// Blocks.
