@@ -14,6 +14,7 @@ pub(crate) struct Agreement {
     applied: BTreeMap<u64, State>,
     /// Last applied index of each member, to skip unchanged ones.
     last: BTreeMap<Address, u64>,
+    is_disabled: bool,
 }
 
 /// State after a log entry.
@@ -28,9 +29,18 @@ struct State {
 }
 
 impl Agreement {
+    /// Checks nothing. This is for a cluster whose disks have gone back in time.
+    pub(crate) fn disabled() -> Agreement {
+        Agreement { is_disabled: true, ..Agreement::default() }
+    }
+
     /// Compares a member with the others. Returns a violation, if any. With `hash`, the contents are compared as well,
     /// which is slower.
     pub(crate) fn check(&mut self, address: Address, node: &Node, hash: bool) -> Option<String> {
+        if self.is_disabled {
+            return None;
+        }
+
         let leadership = node.leadership();
         let id = node.identity().member;
         if leadership.is_leader {

@@ -39,4 +39,6 @@ pub use host::is_repeatable;
 pub use kubernetes::{
     ApiSeed, Soak, SoakOutcome, is_api_repeatable, run_in_this_process, simulate_api, soak,
 };
-pub use simulation::{Case, Layout, Outcome, Verdict, simulate, simulate_with_users, sweep_case};
+pub use simulation::{
+    Case, Layout, Outcome, Verdict, simulate, simulate_mishaps, simulate_with_users, sweep_case,
+};

@@ -9,7 +9,7 @@ use clap::Parser;
 use coverage::Coverage;
 use pintle_simulation::{
     ApiSeed, Outcome, Soak, is_api_repeatable, is_repeatable, run_in_this_process, simulate, simulate_api,
-    simulate_with_users,
+    simulate_mishaps, simulate_with_users,
 };
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -40,6 +40,9 @@ struct Args {
     /// Enable authentication, and change the rights of a user during the faults
     #[arg(long, conflicts_with_all = ["api_servers", "soak", "damage"])]
     users: bool,
+    /// In place of random faults, let operators lose, delete, copy and restore the directories of 1 to 5 members
+    #[arg(long, conflicts_with_all = ["api_servers", "soak", "damage", "users"])]
+    mishaps: bool,
     /// First seed; by default derived from the current time
     #[arg(long)]
     seed: Option<u64>,
@@ -99,6 +102,9 @@ impl Args {
     }
 
     fn simulate(&self, seed: u64) -> Outcome {
+        if self.mishaps {
+            return simulate_mishaps(seed, self.trace);
+        }
         if self.users {
             return simulate_with_users(seed, self.trace);
         }
@@ -111,6 +117,7 @@ impl Args {
         let mode = match self.api_servers {
             Some(count) => format!(" --api-servers {count} --fault-seconds {}", self.fault_seconds),
             None if self.users => " --users".to_owned(),
+            None if self.mishaps => " --mishaps".to_owned(),
             None => String::new(),
         };
         format!("cargo simulate{mode} --seed {seed} --seeds 1 --trace")

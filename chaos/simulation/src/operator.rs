@@ -36,6 +36,8 @@ pub(crate) enum MachineChange {
 pub(crate) enum Job {
     /// Add a voter on this machine.
     Add(Address),
+    /// Remove the member on this machine.
+    Remove(Address),
     /// Remove a member, and add a new voter on its machine.
     Replace { address: Address, member: u64 },
 }
@@ -97,6 +99,16 @@ impl Operator {
             Job::Add(address) => {
                 let is_learner = self.random.one_in(2);
                 self.add_voter(address, is_learner).await;
+            }
+            Job::Remove(address) => {
+                while let Some(member) =
+                    self.members().await.iter().find(|member| machine(member) == Some(address))
+                {
+                    let id = member.id;
+                    self.call(move |node| async move { node.remove_member(id).await }).await;
+                    sleep(RETRY_INTERVAL).await;
+                }
+                self.pending.lock().machines.push(MachineChange::Retire(address));
             }
             Job::Replace { address, member } => {
                 // Learners that never start would make the cluster reject the changes, so they go first.

@@ -7,18 +7,22 @@
 //!   |-- health     whether a majority is healthy and connected, and then acknowledges writes
 //!   |-- recovery   the cluster after the last fault
 //!   |-- sweep      one case of damage to the files of a member, in place of random faults
+//!   |-- mishaps    what operators do to the directories of any number of members, in place of random faults
 //!   '-- workload   clients and watches, with their observations
 //! ```
 
 mod health;
+mod mishaps;
 mod processes;
 mod recovery;
 mod run;
+mod script;
 mod sweep;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use health::PROGRESS_WITHIN;
+pub use mishaps::simulate_mishaps;
 pub use run::{Outcome, simulate, simulate_with_users};
 pub use sweep::{Case, Layout, Verdict, sweep_case};
 
@@ -75,6 +79,10 @@ pub(crate) struct Simulation {
     may_refuse: bool,
     /// The messages of those members.
     refusals: BTreeSet<String>,
+    /// Whether a member may exit for any reason, because only the data is judged.
+    may_exit: bool,
+    /// The message with which the member of each machine has last exited.
+    exits: BTreeMap<Address, String>,
 }
 
 impl Simulation {
@@ -98,6 +106,8 @@ impl Simulation {
             has_users: false,
             may_refuse: false,
             refusals: BTreeSet::new(),
+            may_exit: false,
+            exits: BTreeMap::new(),
         }
     }
 

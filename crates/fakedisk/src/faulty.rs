@@ -50,7 +50,10 @@ impl<T: ?Sized> Faulty<T> {
 
 impl<T: Files> Files for Faulty<T> {
     fn list(&self) -> io::Result<Vec<String>> {
-        self.read()?;
+        // During an outage, the kernel still has the names in its cache.
+        if !self.errors.0.lock().is_outage {
+            self.read()?;
+        }
         self.inner.list()
     }
 
@@ -169,19 +172,33 @@ pub struct ReadErrors(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
-    device: Option<Device>,
+    devices: Vec<Device>,
     /// Reads that succeed first.
     after: u64,
     /// Reads that fail then.
     left: u64,
     failures: u64,
+    /// Whether the errors outlast the process.
+    is_outage: bool,
 }
 
 impl ReadErrors {
     /// Makes `count` reads of a device fail, after `after` more have succeeded.
     pub fn begin(&self, device: Device, after: u64, count: u64) {
         let mut state = self.0.lock();
-        *state = State { device: Some(device), after, left: count, failures: state.failures };
+        *state =
+            State { devices: vec![device], after, left: count, failures: state.failures, is_outage: false };
+    }
+
+    /// Makes all reads of these devices fail until they are [cancelled](Self::cancel), also after a restart.
+    pub fn begin_outage(&self, devices: &[Device]) {
+        *self.0.lock() =
+            State { devices: devices.to_vec(), left: u64::MAX, is_outage: true, ..State::default() };
+    }
+
+    /// The errors that the next process meets.
+    pub(crate) fn after_restart(&self) -> ReadErrors {
+        if self.0.lock().is_outage { self.clone() } else { ReadErrors::default() }
     }
 
     /// Lets all further reads succeed.
@@ -202,7 +219,7 @@ impl ReadErrors {
     /// Counts a read, and fails it if its turn has come.
     pub(crate) fn before_read(&self, device: Device) -> io::Result<()> {
         let mut state = self.0.lock();
-        if state.device != Some(device) || state.left == 0 {
+        if !state.devices.contains(&device) || state.left == 0 {
             return Ok(());
         }
         if state.after > 0 {

@@ -113,13 +113,14 @@ impl Disk {
         self.snapshots.list().unwrap_or_default().len()
     }
 
-    /// What a restart keeps besides the files and the database. Faults end with it.
+    /// What a restart keeps besides the files and the database. Faults end with it, except for an outage of reads.
     fn restarted(&self) -> Disk {
         Disk {
             space: Arc::new(Space {
                 free: self.space.free.load(Ordering::Relaxed).into(),
                 ..Space::default()
             }),
+            read_errors: self.read_errors.after_restart(),
             ..Disk::default()
         }
     }

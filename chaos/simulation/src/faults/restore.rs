@@ -2,11 +2,13 @@
 
 use super::DataLoss;
 use crate::host::{Flags, MEMBERS, clock};
+use crate::network::Address;
 use crate::simulation::{HOSTS, Simulation};
 use bytes::Bytes;
+use pintle_fakedisk::Disk;
 use pintle_raftstore::backup::{RestoreOptions, Restored, restore_at};
 use std::error::Error;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Number by which a restore increases the revision: more than a run writes.
@@ -41,58 +43,60 @@ impl Simulation {
         self.active.fragile = None;
         self.begin_cluster();
 
-        // A backup is read by its path.
-        let name =
-            format!("pintle-simulation-{}-{}", std::process::id(), FILES.fetch_add(1, Ordering::Relaxed));
-        let path = std::env::temp_dir().join(name);
-
-        let restored = self.restore_members(&backup, &path, bump);
-        let _ = std::fs::remove_file(&path);
-        restored.unwrap_or_else(|error| {
-            self.violations.push(format!("the restore failed: {error}"));
-            None
-        })
+        let mut last = None;
+        for address in 0..MEMBERS {
+            let (disk, restored) = self.restored_disk(&backup, address, MEMBERS, bump)?;
+            let host = &mut self.hosts[address];
+            host.disk = disk;
+            host.flags =
+                Flags { token: restored.identity.token.clone(), ..Flags::initial((0..MEMBERS).collect()) };
+            host.restart_at = Some(self.net.now() + self.random.within(50_000, 500_000));
+            last = Some(restored);
+        }
+        last
     }
 
-    fn backup(&mut self) -> Option<Bytes> {
+    /// The newest snapshot of a random member.
+    pub(crate) fn backup(&mut self) -> Option<Bytes> {
         let address = self.victim()?;
         let snapshot = self.hosts[address].node()?.store().newest_snapshot()?;
         snapshot.verify().ok()?;
         snapshot.read(0, usize::MAX).ok()
     }
 
-    fn restore_members(
+    /// Restores a backup to a new disk, for one of `size` members. Returns `None` after a violation.
+    pub(crate) fn restored_disk(
         &mut self,
         backup: &[u8],
-        path: &Path,
+        address: Address,
+        size: usize,
         bump: u64,
-    ) -> Result<Option<Restored>, Box<dyn Error>> {
-        std::fs::write(path, backup)?;
+    ) -> Option<(Disk, Restored)> {
+        // A backup is read by its path.
+        let name =
+            format!("pintle-simulation-{}-{}", std::process::id(), FILES.fetch_add(1, Ordering::Relaxed));
+        let options = RestoreOptions {
+            backup: std::env::temp_dir().join(name),
+            directory: PathBuf::new(),
+            name: address.to_string(),
+            members: Flags::initial((0..size).collect()).peer_urls(),
+            token: None,
+            bump,
+            mark_compacted: bump > 0,
+            discard_auth: false,
+            id_from_content: false,
+        };
 
-        let mut last = None;
-        for address in 0..MEMBERS {
-            let flags = Flags::initial((0..MEMBERS).collect());
-            let options = RestoreOptions {
-                backup: path.to_owned(),
-                directory: PathBuf::new(),
-                name: address.to_string(),
-                members: flags.peer_urls(),
-                token: None,
-                bump,
-                mark_compacted: bump > 0,
-                discard_auth: false,
-                id_from_content: false,
-            };
-
-            let host = &mut self.hosts[address];
-            // The writer of a simulated log is a task.
-            let restored =
-                clock(0).block_on(async { restore_at(&host.disk, &options, &mut |_, _, _| ()) })?;
-
-            host.flags = Flags { token: restored.identity.token.clone(), ..flags };
-            host.restart_at = Some(self.net.now() + self.random.within(50_000, 500_000));
-            last = Some(restored);
-        }
-        Ok(last)
+        let restored = restore_to_new_disk(backup, &options);
+        restored.inspect_err(|error| self.violations.push(format!("the restore failed: {error}"))).ok()
     }
+}
+
+fn restore_to_new_disk(backup: &[u8], options: &RestoreOptions) -> Result<(Disk, Restored), Box<dyn Error>> {
+    let disk = Disk::default();
+    std::fs::write(&options.backup, backup)?;
+    // The writer of a simulated log is a task.
+    let restored = clock(0).block_on(async { restore_at(&disk, options, &mut |_, _, _| ()) });
+    std::fs::remove_file(&options.backup)?;
+    Ok((disk, restored?))
 }

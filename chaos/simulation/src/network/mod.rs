@@ -61,6 +61,8 @@ struct State {
     distance: u64,
     /// Pairs of addresses (sender, receiver) whose messages are dropped.
     cut: BTreeSet<(Address, Address)>,
+    /// Members whose own calls work, while the calls of other members to them hang.
+    firewalled: BTreeSet<Address>,
     up: BTreeMap<Address, ReachableNode>,
     trace: Trace,
     /// Leader of each term, according to messages.
@@ -111,6 +113,7 @@ impl Network {
             quality: NetworkQuality::GOOD,
             distance: 0,
             cut: BTreeSet::new(),
+            firewalled: BTreeSet::new(),
             up: BTreeMap::new(),
             trace,
             leaders: BTreeMap::new(),
@@ -185,8 +188,15 @@ impl Network {
         self.0.lock().cut.insert((from, to));
     }
 
+    /// Makes the calls of other members to `address` hang. The responses to its own calls still arrive.
+    pub(crate) fn drop_calls_to(&self, address: Address) {
+        self.0.lock().firewalled.insert(address);
+    }
+
     pub(crate) fn heal(&self) {
-        self.0.lock().cut.clear();
+        let mut state = self.0.lock();
+        state.cut.clear();
+        state.firewalled.clear();
     }
 
     pub(crate) fn join(&self, address: Address, up: ReachableNode) {
@@ -273,6 +283,11 @@ impl Network {
         work: impl FnOnce(Node) -> BoxFuture<'static, Result<T, PeerError>> + Send + 'static,
     ) -> Result<T, PeerError> {
         let RequestOptions { from, to, member, time, kind } = request;
+        if from != CLIENTS && self.0.lock().firewalled.contains(&to) {
+            tokio::time::sleep(time.min(Duration::from_micros(LOSS_DELAY))).await;
+            return Err(PeerError::TimedOut);
+        }
+
         let (response, receiver) = oneshot::channel();
         let response = Reply { net: self.clone(), number: self.number(), response: Some(response) };
 

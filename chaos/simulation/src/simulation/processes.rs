@@ -66,7 +66,10 @@ impl Simulation {
             self.net.note(format_args!("{change:?}"));
             self.count("MembersChanged");
             match change {
-                MachineChange::Retire(address) => self.wipe(address),
+                MachineChange::Retire(address) => {
+                    self.wipe(address);
+                    self.hosts[address].flags = Flags::default();
+                }
                 MachineChange::Start(address, members) => {
                     // A member that still runs there has been removed.
                     self.wipe(address);
@@ -86,6 +89,10 @@ impl Simulation {
                     self.net.note(format_args!("{address} has started"));
                     self.check_doubt(address);
                 }
+                ProcessEvent::StartFailed(error) if self.may_exit => {
+                    self.note_exit(address, error.to_string())
+                }
+                ProcessEvent::Ended(reason) if self.may_exit => self.note_exit(address, reason.to_string()),
                 ProcessEvent::StartFailed(error) => self.handle_failed_start(address, &error),
                 ProcessEvent::Ended(reason) => self.handle_stop(address, &reason),
                 ProcessEvent::Crashed(point) => {
@@ -96,6 +103,13 @@ impl Simulation {
                 }
             }
         }
+    }
+
+    /// Leaves the member to its supervisor, which starts it again.
+    fn note_exit(&mut self, address: Address, message: String) {
+        self.net.note(format_args!("{address} exits: {message}"));
+        self.exits.insert(address, message);
+        self.crash(address, false);
     }
 
     /// A member that has started may be in doubt only for a reason that the simulation knows.

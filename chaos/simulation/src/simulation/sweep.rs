@@ -3,6 +3,7 @@
 //! The verdict follows from one rule, and not from what the members say about themselves: if one intact copy of each
 //! committed entry exists, the cluster keeps it and repairs itself. Otherwise it stops and says what is lost.
 
+use super::script::{Moment, Script};
 use super::{SECOND, Simulation};
 use crate::agreement::Agreement;
 use crate::damage::{Damage, Target, damage, records};
@@ -11,14 +12,12 @@ use crate::network::Address;
 use crate::panics;
 use crate::random::Random;
 use bytes::Bytes;
-use parking_lot::Mutex;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::executor;
 use pintle_raftstore::files::Files;
 use pintle_raftstore::log::{self, FoundLog, WitnessLocation};
 use pintle_raftstore::node::{MemberFile, Part, accept_loss_in};
-use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -26,10 +25,6 @@ use std::sync::Arc;
 const TEMPTATION: u64 = 3 * SECOND / 2;
 /// Time until the scrub has seen every place. A pass may just have gone past it.
 const SCRUB_TIME: u64 = 5 * SCRUB_REST / 2;
-/// Time after which a cluster that has not recovered counts as stopped.
-const RECOVERY_TIMEOUT: u64 = 8 * SECOND;
-/// Interval at which a condition is checked.
-const POLL_INTERVAL: u64 = SECOND / 50;
 
 /// Which members there are, and which of them are damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,16 +37,6 @@ pub enum Layout {
     Single,
     /// The same, and it shares its values with an API server.
     Embedded,
-}
-
-/// When the damage happens.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Moment {
-    Running,
-    Stopped,
-    Killed,
-    /// After a power loss during a write.
-    PowerLoss,
 }
 
 /// How a case has ended.
@@ -86,11 +71,8 @@ pub struct Case {
 }
 
 struct Sweep {
-    simulation: Simulation,
+    script: Script,
     layout: Layout,
-    /// The writes that were acknowledged.
-    acknowledged: Arc<Mutex<BTreeMap<Bytes, Bytes>>>,
-    keys: u64,
 }
 
 /// Runs the case with this seed. Consecutive seeds go through all kinds of files and of damage.
@@ -106,13 +88,17 @@ pub fn sweep_case(seed: u64, prints_trace: bool) -> Case {
     let layout = random.choose_weighted(&layouts);
 
     let simulation = Simulation::new(random, prints_trace);
-    let mut sweep = Sweep { simulation, layout, acknowledged: Arc::default(), keys: 0 };
+    let mut sweep = Sweep { script: Script::new(simulation), layout };
     let verdict = sweep.run(target, damage).unwrap_or_else(|violation| {
-        sweep.simulation.violations.push(format!("{violation}: {}", sweep.simulation.describe_nodes()));
+        sweep
+            .script
+            .simulation
+            .violations
+            .push(format!("{violation}: {}", sweep.script.simulation.describe_nodes()));
         Verdict::Wrong
     });
 
-    let violations = sweep.simulation.finish(super::Outcome::default()).violations;
+    let violations = sweep.script.simulation.finish(super::Outcome::default()).violations;
     let verdict = if violations.is_empty() { verdict } else { Verdict::Wrong };
     Case { layout, target, damage, verdict, violations }
 }
@@ -120,8 +106,8 @@ pub fn sweep_case(seed: u64, prints_trace: bool) -> Case {
 impl Sweep {
     fn run(&mut self, target: Target, kind: Damage) -> Result<Verdict, String> {
         self.prepare(target)?;
-        let keys_of_all_members: BTreeSet<Bytes> = self.acknowledged.lock().keys().cloned().collect();
-        let moment = self.simulation.random.choose(&[
+        let keys_of_all_members: BTreeSet<Bytes> = self.script.acknowledged.lock().keys().cloned().collect();
+        let moment = self.script.simulation.random.choose(&[
             Moment::Running,
             Moment::Stopped,
             Moment::Killed,
@@ -130,14 +116,14 @@ impl Sweep {
         self.inflict(target, kind, moment)?;
 
         if moment == Moment::Running {
-            self.run_for(SCRUB_TIME);
+            self.script.run_for(SCRUB_TIME);
         }
-        if self.await_recovery().is_err() {
+        if self.script.await_recovery().is_err() {
             return self.judge_stop(target, &keys_of_all_members);
         }
-        self.write()?;
+        self.script.write()?;
 
-        let lost = self.lost_keys()?;
+        let lost = self.script.lost_keys()?;
         if !lost.is_empty() {
             // Only these can leave the zeros that an interrupted write leaves, and only a crash interrupts one.
             let looks_interrupted = matches!(target, Target::LogEnd | Target::Log)
@@ -151,21 +137,21 @@ impl Sweep {
 
         // A start reads only the header of a snapshot that it does not need.
         if self.check_files().is_err() {
-            self.run_for(SCRUB_TIME + SECOND);
+            self.script.run_for(SCRUB_TIME + SECOND);
             self.check_files()?;
         }
-        self.simulation.check_members();
+        self.script.simulation.check_members();
 
         let has_repairs =
-            self.simulation.nodes().any(|node| Part::ALL.iter().any(|part| node.repairs(*part) > 0));
-        let was_reported = has_repairs || self.simulation.counts.contains_key("Doubts");
+            self.script.simulation.nodes().any(|node| Part::ALL.iter().any(|part| node.repairs(*part) > 0));
+        let was_reported = has_repairs || self.script.simulation.counts.contains_key("Doubts");
         self.check_all_vote()?;
         Ok(if was_reported { Verdict::Repaired } else { Verdict::Harmless })
     }
 
     /// Starts the cluster, and fills all its files.
     fn prepare(&mut self, target: Target) -> Result<(), String> {
-        let simulation = &mut self.simulation;
+        let simulation = &mut self.script.simulation;
         let has_three = matches!(self.layout, Layout::OneOfThree | Layout::TwoOfThree);
         simulation.hosts[0].shares_values = self.layout == Layout::Embedded;
 
@@ -175,66 +161,70 @@ impl Sweep {
         if !has_three {
             simulation.pending.lock().jobs.clear();
         }
-        self.await_recovery()?;
-        self.wait_until("the cluster version does not rise", |simulation| {
+        self.script.await_recovery()?;
+        self.script.wait_until("the cluster version does not rise", |simulation| {
             simulation.nodes().all(|node| node.store().cluster_version() > 2)
         })?;
 
-        for _ in 0..self.simulation.random.within(4, 16) {
-            self.write()?;
+        for _ in 0..self.script.simulation.random.within(4, 16) {
+            self.script.write()?;
         }
-        if target == Target::Snapshot || self.simulation.random.one_in(2) {
-            for up in
-                self.simulation.running().into_iter().filter_map(|address| self.simulation.net.up(address))
+        if target == Target::Snapshot || self.script.simulation.random.one_in(2) {
+            for up in self
+                .script
+                .simulation
+                .running()
+                .into_iter()
+                .filter_map(|address| self.script.simulation.net.up(address))
             {
                 up.runtime.spawn(async move { up.node.snapshot_now().await });
             }
-            self.run_for(SECOND / 20);
+            self.script.run_for(SECOND / 20);
         }
-        for _ in 0..self.simulation.random.within(1, 8) {
-            self.write()?;
+        for _ in 0..self.script.simulation.random.within(1, 8) {
+            self.script.write()?;
         }
-        self.run_for(3 * SECOND / 10);
+        self.script.run_for(3 * SECOND / 10);
         Ok(())
     }
 
     /// Makes two members the only ones with the last writes, and damages one of them or both. Then the third member
     /// returns before the second one does.
     fn inflict(&mut self, target: Target, kind: Damage, moment: Moment) -> Result<(), String> {
-        let mut members = self.simulation.running();
-        let victim = members.remove(self.simulation.random.index(members.len()));
-        let holder = self.simulation.random.pick(&members).copied();
+        let mut members = self.script.simulation.running();
+        let victim = members.remove(self.script.simulation.random.index(members.len()));
+        let holder = self.script.simulation.random.pick(&members).copied();
         let lagging = members.iter().copied().find(|address| Some(*address) != holder);
 
         if let Some(lagging) = lagging {
-            self.simulation.shut_down(lagging);
+            self.script.simulation.shut_down(lagging);
         }
-        for _ in 0..self.simulation.random.within(1, 4) {
-            self.write()?;
+        for _ in 0..self.script.simulation.random.within(1, 4) {
+            self.script.write()?;
         }
 
         if moment == Moment::PowerLoss {
-            self.begin_write();
-            let delay = self.simulation.random.below(8);
-            self.run_for(delay * SECOND / 1000);
+            self.script.begin_write();
+            let delay = self.script.simulation.random.below(8);
+            self.script.run_for(delay * SECOND / 1000);
         }
-        self.stop(victim, moment)?;
+        self.script.stop(victim, moment)?;
 
         let mut victims = vec![victim];
         if let Some(holder) = holder {
             // A member that is stopped has applied the last writes, and one that is killed may not have.
             let holders_moment =
-                self.simulation.random.choose(&[Moment::Stopped, Moment::Killed, Moment::PowerLoss]);
+                self.script.simulation.random.choose(&[Moment::Stopped, Moment::Killed, Moment::PowerLoss]);
             if self.layout == Layout::TwoOfThree {
-                self.stop(holder, moment)?;
+                self.script.stop(holder, moment)?;
                 victims.push(holder);
             } else {
-                self.stop(holder, holders_moment)?;
+                self.script.stop(holder, holders_moment)?;
             }
         }
 
         for address in victims.iter().copied() {
-            let simulation = &mut self.simulation;
+            let simulation = &mut self.script.simulation;
             let description = damage(&simulation.hosts[address].disk, target, kind, &mut simulation.random);
             simulation.net.note(format_args!("{address} is damaged while {moment:?}: {description:?}"));
             simulation.hosts[address].is_damaged = true;
@@ -252,40 +242,25 @@ impl Sweep {
         }
         if self.layout != Layout::OneOfThree {
             // A lost entry would be replaced by another one. The verdict deals with that.
-            self.simulation.agreement = Agreement::default();
-            self.simulation.may_refuse = true;
+            self.script.simulation.agreement = Agreement::default();
+            self.script.simulation.may_refuse = true;
         }
 
         self.start_stopped(|address| Some(address) != holder);
         if holder.is_some() {
-            self.run_for(TEMPTATION / 2);
-            self.begin_write();
-            self.run_for(TEMPTATION / 2);
+            self.script.run_for(TEMPTATION / 2);
+            self.script.begin_write();
+            self.script.run_for(TEMPTATION / 2);
             self.start_stopped(|_| true);
         }
         Ok(())
     }
 
-    fn stop(&mut self, address: Address, moment: Moment) -> Result<(), String> {
-        if moment == Moment::Running {
-            return Ok(());
-        }
-        if let Some(up) = self.simulation.net.up(address).filter(|_| moment == Moment::Stopped) {
-            self.simulation.hosts[address].is_stopping = true;
-            let stopping = up.runtime.spawn(async move { up.node.stop().await });
-            self.wait_until("a member does not stop", |_| stopping.is_finished())?;
-        }
-
-        self.simulation.crash(address, moment == Moment::PowerLoss);
-        self.simulation.hosts[address].restart_at = None;
-        Ok(())
-    }
-
     fn start_stopped(&mut self, is_wanted: impl Fn(Address) -> bool) {
         for address in (0..MEMBERS).filter(|address| is_wanted(*address)) {
-            let host = &self.simulation.hosts[address];
+            let host = &self.script.simulation.hosts[address];
             if host.running.is_none() && !host.flags.members.is_empty() {
-                self.simulation.start(address);
+                self.script.simulation.start(address);
             }
         }
     }
@@ -303,8 +278,8 @@ impl Sweep {
             return Err("the cluster has stopped although its logs are intact".to_owned());
         }
 
-        let doubts = self.simulation.nodes().filter_map(|node| node.doubt());
-        let messages: Vec<String> = doubts.chain(self.simulation.refusals.iter().cloned()).collect();
+        let doubts = self.script.simulation.nodes().filter_map(|node| node.doubt());
+        let messages: Vec<String> = doubts.chain(self.script.simulation.refusals.iter().cloned()).collect();
         if messages.is_empty()
             || !messages.iter().all(|message| message.to_lowercase().contains("restore a backup"))
         {
@@ -314,131 +289,37 @@ impl Sweep {
             return Ok(Verdict::Stopped);
         }
 
-        for host in self.simulation.hosts.iter().filter(|host| host.is_damaged) {
+        for host in self.script.simulation.hosts.iter().filter(|host| host.is_damaged) {
             accept_loss_in(Arc::new(host.disk.root.clone()), Path::new(""))
                 .map_err(|error| error.to_string())?;
         }
-        self.await_recovery().map_err(|_| "the cluster does not go on after its loss was accepted")?;
-        self.write()?;
+        self.script.await_recovery().map_err(|_| "the cluster does not go on after its loss was accepted")?;
+        self.script.write()?;
 
-        let lost = self.lost_keys()?;
+        let lost = self.script.lost_keys()?;
         if self.layout == Layout::TwoOfThree && !lost.is_disjoint(keys_of_all_members) {
             return Err(format!(
                 "the writes of {lost:?} are lost, although the intact member had some of them"
             ));
         }
-        self.simulation.check_members();
+        self.script.simulation.check_members();
         Ok(Verdict::Stopped)
     }
 
-    /// The acknowledged writes that any member lacks. A member that returns something else is an error.
-    fn lost_keys(&mut self) -> Result<BTreeSet<Bytes>, String> {
-        // A read may be the first to find the damage, which is then repaired.
-        if let Ok(lost) = self.compare_with_acknowledged() {
-            return Ok(lost);
-        }
-        self.run_for(SECOND);
-        self.await_recovery()?;
-        self.compare_with_acknowledged()
-    }
-
-    fn compare_with_acknowledged(&self) -> Result<BTreeSet<Bytes>, String> {
-        let mut lost = BTreeSet::new();
-        for node in self.simulation.nodes() {
-            for (key, value) in &*self.acknowledged.lock() {
-                let request = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-                let found = node
-                    .store()
-                    .range(&request)
-                    .map_err(|error| format!("{key:?} can't be read: {error}"))?;
-                match found.kvs.first() {
-                    Some(found) => assert_eq!(found.value, value, "{key:?} has another value"),
-                    None => {
-                        lost.insert(key.clone());
-                    }
-                }
-            }
-        }
-        Ok(lost)
-    }
-
     fn check_files(&self) -> Result<(), String> {
-        let mut running = self.simulation.hosts.iter().filter(|host| host.running.is_some());
+        let mut running = self.script.simulation.hosts.iter().filter(|host| host.running.is_some());
         running.try_for_each(|host| check_files(&host.disk))
     }
 
     /// The other two members must be able to elect a leader.
     fn check_all_vote(&mut self) -> Result<(), String> {
-        if let Some(leader) = self.simulation.leader().filter(|_| self.simulation.running().len() > 1) {
-            self.simulation.shut_down(leader);
-            self.wait_until("a member does not vote", |simulation| simulation.leader().is_some())?;
+        if let Some(leader) =
+            self.script.simulation.leader().filter(|_| self.script.simulation.running().len() > 1)
+        {
+            self.script.simulation.shut_down(leader);
+            self.script.wait_until("a member does not vote", |simulation| simulation.leader().is_some())?;
         }
         Ok(())
-    }
-
-    /// Writes a new key, and waits until all running members have applied that.
-    fn write(&mut self) -> Result<(), String> {
-        let deadline = self.simulation.net.now() + RECOVERY_TIMEOUT;
-        while self.simulation.net.now() < deadline {
-            self.wait_until("there is no leader", |simulation| simulation.leader().is_some())?;
-            let Some((key, writing)) = self.begin_write() else { continue };
-            while !writing.is_finished() && self.simulation.net.now() < deadline {
-                self.simulation.step();
-            }
-
-            if self.acknowledged.lock().contains_key(&key) {
-                let revision = self.simulation.nodes().map(|node| node.revision()).max();
-                while self.simulation.nodes().any(|node| Some(node.revision()) < revision) {
-                    self.simulation.step();
-                    if self.simulation.net.now() > deadline {
-                        return Err("a member does not apply a write".to_owned());
-                    }
-                }
-                return Ok(());
-            }
-        }
-        Err("no write is acknowledged".to_owned())
-    }
-
-    /// Sends a write to the leader, if there is one. Many values are large enough for a value file.
-    fn begin_write(&mut self) -> Option<(Bytes, tokio::task::JoinHandle<()>)> {
-        let up = self.simulation.net.up(self.simulation.leader()?)?;
-        let random = &mut self.simulation.random;
-        let words = random.choose(&[2, 40, 200, 300]);
-        let value: Bytes = (0..words).flat_map(|_| random.number().to_le_bytes()).collect();
-        self.keys += 1;
-        let key = Bytes::from(format!("/{}", self.keys));
-
-        let acknowledged = Arc::clone(&self.acknowledged);
-        let put = PutRequest { key: key.clone(), value, ..PutRequest::default() };
-        let writing = up.runtime.spawn(async move {
-            if up.node.put(put.clone()).await.is_ok() {
-                acknowledged.lock().insert(put.key, put.value);
-            }
-        });
-        Some((key, writing))
-    }
-
-    fn await_recovery(&mut self) -> Result<(), String> {
-        self.wait_until("the cluster does not recover", Simulation::is_settled)
-    }
-
-    fn wait_until(&mut self, failure: &str, is_done: impl Fn(&Simulation) -> bool) -> Result<(), String> {
-        let deadline = self.simulation.net.now() + RECOVERY_TIMEOUT;
-        while !is_done(&self.simulation) {
-            if self.simulation.net.now() > deadline || !self.simulation.violations.is_empty() {
-                return Err(failure.to_owned());
-            }
-            self.run_for(POLL_INTERVAL);
-        }
-        Ok(())
-    }
-
-    fn run_for(&mut self, time: u64) {
-        let end = self.simulation.net.now() + time;
-        while self.simulation.net.now() < end {
-            self.simulation.step();
-        }
     }
 }
 
