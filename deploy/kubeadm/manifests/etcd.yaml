@@ -34,7 +34,7 @@ spec:
     - --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --watch-progress-notify-interval=5s
     # kubeadm reads the version of etcd from the tag.
-    image: pintle:3.6.5-0_pintle.0.3.0
+    image: pintle:3.6.5-0_pintle.0.4.0
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

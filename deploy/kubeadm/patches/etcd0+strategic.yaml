@@ -3,7 +3,7 @@ spec:
   containers:
   - name: etcd
     # kubeadm reads the version of etcd from the tag.
-    image: pintle:3.6.5-0_pintle.0.3.0
+    image: pintle:3.6.5-0_pintle.0.4.0
     securityContext:
       runAsUser: 0
     startupProbe:
