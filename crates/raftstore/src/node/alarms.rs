@@ -10,11 +10,10 @@ use pintle_storage::Error;
 use pintle_wire::pintle::peer::CorruptAlarm;
 use pintle_wire::pintle::peer::change_membership_request::Change;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// Maximum delay until a member learns that another one raised or disarmed an alarm.
+/// Maximum delay until a member learns that another one raised or disarmed NOSPACE.
 const TICK: Duration = Duration::from_millis(500);
 /// The same while nothing is written, and no member lacks space. Reports stay valid for longer than this.
 const IDLE_TICK: Duration = Duration::from_secs(2);
@@ -39,16 +38,6 @@ pub struct Alarm {
     pub member: u64,
     /// Type of the alarm.
     pub kind: AlarmKind,
-}
-
-/// Whether there is a CORRUPT alarm for any member.
-#[derive(Debug, Default)]
-pub(super) struct Corrupt(AtomicBool);
-
-impl Corrupt {
-    pub(super) fn is_raised(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
 }
 
 impl Node {
@@ -137,14 +126,7 @@ impl Node {
 
 impl Inner {
     pub(super) async fn set_corrupt(&self, member: u64, raised: bool) -> Result<()> {
-        self.change(Change::Alarm(CorruptAlarm { member, raised })).await?;
-        self.update_corrupt_flag();
-        Ok(())
-    }
-
-    fn update_corrupt_flag(&self) {
-        let corrupt = self.consensus.members().iter().any(|member| member.member.corrupt);
-        self.corrupt.0.store(corrupt, Ordering::Relaxed);
+        self.change(Change::Alarm(CorruptAlarm { member, raised })).await
     }
 
     /// Asks another member whether it has space for more data, and decides whether to accept writes that grow it.
@@ -203,13 +185,12 @@ impl Inner {
     }
 }
 
-/// Monitors the alarms and the disk space of the other members.
+/// Monitors the disk space of the other members.
 pub(super) async fn monitor(inner: Arc<Inner>) {
     let mut last_transfer = None::<Instant>;
     let mut requests = FuturesUnordered::new();
     loop {
         let applied = inner.consensus.progress().applied;
-        inner.update_corrupt_flag();
 
         let mut others = inner.consensus.members();
         others.retain(|member| member.id != inner.identity.member);

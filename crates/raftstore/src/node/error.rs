@@ -146,6 +146,7 @@ impl NodeError {
             // Not "leader changed": etcd returns that only where nothing was written, so clients repeat on
             // it.
             ConsensusError::LeaderChanged => Error::Unknown(Reason::TimedOutByLeaderFailure).into(),
+            ConsensusError::Corrupt => Error::NotApplied(Reason::Corrupt).into(),
             ConsensusError::Busy => Error::NotApplied(Reason::TooManyRequests).into(),
             ConsensusError::NoSpace => Error::NoSpace.into(),
             ConsensusError::Membership(why) => {

@@ -69,7 +69,6 @@ use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};
 use crate::raft::{Consensus, DiskQuota, DiskStall, Lag, Leadership, Peers, Progress, RaftTimeouts};
 use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
-use alarms::Corrupt;
 use bootstrap::Bootstrap;
 use ids::IdGenerator;
 use leases::LeaseExpiry;
@@ -129,8 +128,6 @@ struct Inner {
     started: Instant,
     /// Whether clients should use another member, because there was no leader for a long time or this one stops.
     leader_lost: watch::Sender<bool>,
-    /// Whether there is a CORRUPT alarm for any member. Then all writes are rejected.
-    corrupt: Corrupt,
     /// Reason why this member must stop, if there is one.
     fatal_error: watch::Sender<Option<FatalError>>,
     /// Whether damage was found. The fatal error follows when the repair is prepared.

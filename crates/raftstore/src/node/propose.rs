@@ -5,7 +5,7 @@ use super::check::check_forwarded;
 use super::{Inner, NodeError, Result, spans};
 use crate::raft::{ConsensusError, Lag, Leadership, PeerError, Rejection};
 use crate::state_machine::auth::{AuthError, Rights};
-use crate::state_machine::{CommandError, CommandResponse};
+use crate::state_machine::{CommandError, CommandResponse, changes_no_keys};
 use crate::store::ApplyResult;
 use bytes::Bytes;
 use pintle_storage::{Error, Reason};
@@ -93,13 +93,10 @@ impl Inner {
         Ok(command)
     }
 
-    /// Rejects a change of keys during a CORRUPT alarm, and after the log of a sole voter was deleted.
+    /// Rejects a change of keys after the log of a sole voter was deleted.
     fn check_writable(&self, body: &command::Command) -> std::result::Result<(), Reason> {
         if changes_no_keys(body) {
             return Ok(());
-        }
-        if self.corrupt.is_raised() {
-            return Err(Reason::Corrupt);
         }
         self.write_refusal.get().map_or(Ok(()), |&refusal| Err(Reason::Unavailable(refusal.into())))
     }
@@ -305,13 +302,6 @@ impl Inner {
         let quota = self.resource_limits.quota_bytes;
         quota > 0 && self.store.size_in_use().saturating_add(bytes) >= quota
     }
-}
-
-/// Whether a command changes no keys. Keep-alives must continue, and an operator must log in to clear an alarm or to
-/// save a backup.
-fn changes_no_keys(body: &command::Command) -> bool {
-    use command::Command::{ClusterVersion, LeaseCheckpoint, Login};
-    matches!(body, ClusterVersion(_) | LeaseCheckpoint(_) | Login(_))
 }
 
 /// Whether an encoded command can grow the data: as in etcd, if it grants a lease or has a put in any branch.

@@ -373,7 +373,6 @@ impl Node {
             ids,
             started: Instant::now(),
             leader_lost: watch::Sender::new(false),
-            corrupt: alarms::Corrupt::default(),
             fatal_error: watch::Sender::new(None),
             is_damaged: false.into(),
             prepared_repair: tokio::sync::OnceCell::new(),

@@ -98,6 +98,9 @@ pub struct Consensus {
     log_fault: watch::Sender<Option<LogFault>>,
     proposals: Arc<ProposalQueue>,
     batcher: Arc<Batcher<PendingProposal>>,
+    /// The term in which the log is known to have no CORRUPT alarm. It is locked while proposals or an alarm are passed
+    /// to openraft, which appends them in that order.
+    term_without_alarm: Arc<tokio::sync::Mutex<Option<u64>>>,
 }
 
 impl std::fmt::Debug for Consensus {
@@ -163,6 +166,7 @@ impl Consensus {
             log_fault: watch::Sender::new(None),
             proposals: ProposalQueue::new(),
             batcher: Arc::new(Batcher::lingering()),
+            term_without_alarm: Arc::default(),
         })
     }
 

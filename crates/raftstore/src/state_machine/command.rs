@@ -43,6 +43,12 @@ fn decode_deepest(bytes: Bytes) -> Option<Command> {
     Some(Command { command: Some(Body::Txn(txn)), ..Command::default() })
 }
 
+/// Whether a command is accepted while changes of keys are not. Keep-alives must continue, and an operator must log in
+/// to clear an alarm or to save a backup.
+pub fn changes_no_keys(body: &Body) -> bool {
+    matches!(body, Body::ClusterVersion(_) | Body::LeaseCheckpoint(_) | Body::Login(_))
+}
+
 /// Number of compares and operations of a transaction, including nested ones.
 pub fn operations(txn: &TxnRequest) -> usize {
     let inner = txn.success.iter().chain(&txn.failure).map(|operation| match &operation.request {

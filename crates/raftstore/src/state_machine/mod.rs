@@ -15,7 +15,7 @@ mod leases;
 mod range;
 mod txn;
 
-pub use command::{NESTED_TXNS_MAX, decode, operations};
+pub use command::{NESTED_TXNS_MAX, changes_no_keys, decode, operations};
 pub use leases::{GrantedLease, Lease, Leases};
 pub use range::{Selection, select, select_chunk};
 pub(crate) use range::{has_revision_filters, is_ordered_by_key, key_value};

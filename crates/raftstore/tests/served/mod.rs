@@ -1,6 +1,7 @@
 //! Runs the common storage test suite over etcd's API, on one member and on three that communicate over gRPC, and tests
 //! clusters.
 
+mod alarms;
 mod auth;
 mod backups;
 mod bootstrap;

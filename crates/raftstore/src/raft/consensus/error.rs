@@ -22,6 +22,9 @@ pub enum ConsensusError {
     /// Too many proposals are in flight. This one was rejected.
     #[error("etcdserver: too many requests")]
     Busy,
+    /// The log has a CORRUPT alarm. The proposal was rejected.
+    #[error("etcdserver: corrupt cluster")]
+    Corrupt,
     /// The disk is full, so the entry can't be received.
     #[error("etcdserver: mvcc: database space exceeded")]
     NoSpace,

@@ -38,12 +38,21 @@ impl Consensus {
         self.change(change).await
     }
 
-    /// Updates the name and addresses of a member.
+    /// Updates the attributes of a member. If they have a CORRUPT alarm, no change of a key follows them in the log.
     ///
     /// # Errors
     /// As [`add_learner`](Self::add_learner).
     pub async fn update(&self, id: u64, member: Member) -> Result<(), ConsensusError> {
-        self.change(ChangeMembers::SetNodes(BTreeMap::from([(id, member)]))).await
+        let has_alarm = member.corrupt;
+        let change = ChangeMembers::SetNodes(BTreeMap::from([(id, member)]));
+        if !has_alarm {
+            return self.change(change).await;
+        }
+
+        // It is reset first, because the entry may be appended even if the caller stops waiting.
+        let mut term_without_alarm = self.term_without_alarm.lock().await;
+        *term_without_alarm = None;
+        self.change(change).await
     }
 
     /// Whether this member knows of a joint consensus, in which majorities of both the old and the new voters are

@@ -10,14 +10,17 @@
 
 use super::super::proposal_queue::{ProposalResponder, QueuedProposal};
 use super::super::types::{Config, Proposal};
-use super::error::{ended, not_written};
+use super::error::{ended, not_written, stopped};
 use super::{Consensus, ConsensusError};
 use crate::raft::PeerError;
+use crate::state_machine::{changes_no_keys, decode};
 use crate::store::ApplyResult;
 use bytes::Bytes;
+use openraft::RaftState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::RaftError;
 use openraft::raft::ClientWriteResult;
+use openraft::vote::leader_id_std::CommittedLeaderId;
 use pintle_storage::Batcher;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -60,7 +63,7 @@ impl Consensus {
     ///
     /// # Errors
     /// [`NotLeader`](ConsensusError::NotLeader), [`LeaderChanged`](ConsensusError::LeaderChanged),
-    /// [`Stopped`](ConsensusError::Stopped).
+    /// [`Corrupt`](ConsensusError::Corrupt), [`Stopped`](ConsensusError::Stopped).
     pub(crate) async fn propose(
         &self,
         command: Bytes,
@@ -69,7 +72,7 @@ impl Consensus {
         let (responder, outcome) = ProposalResponder::new(queued);
         let _writer = self.batcher.push(PendingProposal { command, responder }).ok_or_else(ended)?;
 
-        match outcome.await.map_err(|_| ended())? {
+        match outcome.await.map_err(|_| ended())?? {
             Ok(response) => Ok((response.log_id.index, response.data)),
             Err(error) => Err(not_written(RaftError::APIError(error))),
         }
@@ -77,20 +80,41 @@ impl Consensus {
 
     /// Returns the task that passes proposals to openraft. They fail once it has ended or is dropped.
     pub(crate) fn submit_proposals(&self) -> impl Future<Output = ()> + use<> {
-        let raft = self.raft.clone();
+        let consensus = self.clone();
         let batcher = CloseWhenDropped(Arc::clone(&self.batcher));
 
         async move {
             while let Some(batch) = batcher.0.next().await {
-                // openraft appends consecutive proposals together.
-                for PendingProposal { command, responder } in batch {
-                    if let Err(error) = raft.client_write_ff(Proposal(command), Some(responder)).await {
-                        tracing::debug!(%error, "consensus has stopped; proposals fail");
-                        return;
-                    }
+                if let Err(error) = consensus.submit(batch).await {
+                    tracing::debug!(%error, "consensus has stopped; proposals fail");
+                    return;
                 }
             }
         }
+    }
+
+    /// Passes a batch to openraft, without the proposals that a CORRUPT alarm forbids. The state machine can't reject
+    /// those instead, because members of earlier releases would apply them.
+    async fn submit(&self, batch: Vec<PendingProposal>) -> Result<(), ConsensusError> {
+        let mut term_without_alarm = self.term_without_alarm.lock().await;
+        let (term, has_alarm) = match *term_without_alarm {
+            Some(term) if term == self.leadership().term => (term, false),
+            Some(_) | None => self.inspect(term_and_alarm).await?,
+        };
+        *term_without_alarm = if has_alarm { None } else { Some(term) };
+
+        // openraft appends consecutive proposals together.
+        for PendingProposal { command, responder } in batch {
+            if has_alarm && !passes_alarm(&command) {
+                responder.reject(ConsensusError::Corrupt);
+                continue;
+            }
+
+            // In a later term, the log may have an alarm that another leader has appended.
+            let write = self.raft.write(Proposal(command)).with_leader(CommittedLeaderId::new(term));
+            write.responder(responder).await.map_err(stopped)?;
+        }
+        Ok(())
     }
 
     /// Waits for the response of `leader`, but only while it is the leader. For requests that can be repeated.
@@ -136,6 +160,16 @@ impl Consensus {
             .wait_until(|metrics| metrics.cluster_committed.is_some_and(|id| id.leader_id.term >= term));
         committed.await.map(drop).map_err(|_| ended())
     }
+}
+
+/// Returns the term, and whether the last membership in the log has a CORRUPT alarm. It need not be committed.
+fn term_and_alarm(state: &RaftState<Config>) -> (u64, bool) {
+    let has_alarm = state.membership_state.effective().nodes().any(|(_, member)| member.corrupt);
+    (state.vote_ref().leader_id.term, has_alarm)
+}
+
+fn passes_alarm(command: &Bytes) -> bool {
+    decode(command.clone()).is_ok_and(|decoded| decoded.command.as_ref().is_some_and(changes_no_keys))
 }
 
 /// If `replaced` fails, consensus has stopped, and this member knows no leader.
