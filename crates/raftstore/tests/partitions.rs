@@ -208,3 +208,60 @@ async fn a_write_that_a_former_leader_drops_has_an_unknown_outcome() {
     let (written, ()) = tokio::join!(cluster.nodes[old].put(put("key", "dropped")), replace_leader);
     assert_eq!(written, Err(Error::Unknown(Reason::TimedOutByLeaderFailure).into()));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_its_followers_cannot_reach_gives_way() {
+    let cluster = Cluster::start(3).await;
+    let old = cluster.leader(&[0, 1, 2]).await;
+    let followers = [(old + 1) % 3, (old + 2) % 3];
+    for follower in followers {
+        cluster.transport.cut_one_way(cluster.id(follower), cluster.id(old));
+    }
+
+    // No request of a client is needed for that.
+    cluster.leader_without(old).await;
+    for follower in followers {
+        cluster.nodes[follower].put(put("key", "after")).await.unwrap();
+        cluster.nodes[follower].linearize().await.unwrap();
+    }
+    eventually!(!cluster.nodes[old].follows_leader()).await;
+
+    cluster.transport.heal();
+    let read = eventually!(cluster.nodes[old].range(&get("key")).await).await;
+    assert_eq!(read.kvs[0].value, "after");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_member_offers_its_leadership_to_nobody() {
+    let cluster = Cluster::start(3).await;
+    let leader = cluster.leader(&[0, 1, 2]).await;
+    let node = &cluster.nodes[leader];
+    node.put(put("key", "before")).await.unwrap();
+    let before = node.leadership();
+
+    cluster.cut_off(leader);
+    node.resign().await;
+    cluster.transport.heal();
+
+    // A leader that has begun a transfer accepts no more writes in its term.
+    node.put(put("key", "after")).await.unwrap();
+    assert_eq!(node.leadership(), before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_stays_if_the_fault_is_with_its_followers() {
+    let cluster = Cluster::start(3).await;
+    let leader = cluster.leader(&[0, 1, 2]).await;
+    let before = cluster.nodes[leader].leadership();
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
+    // One follower can't reach the leader, and the other one reaches nobody.
+    for (from, to) in [(one, leader), (other, leader), (other, one)] {
+        cluster.transport.cut_one_way(cluster.id(from), cluster.id(to));
+    }
+
+    // A read times out later than a leader gives way.
+    cluster.nodes[one].linearize().await.unwrap_err();
+    cluster.nodes[leader].put(put("key", "value")).await.unwrap();
+    assert_eq!(cluster.nodes[leader].leadership(), before);
+}

@@ -132,9 +132,7 @@ impl Inner {
     /// Asks another member whether it has space for more data, and decides whether to accept writes that grow it.
     async fn request_space_report(&self, member: MemberStatus) {
         // The last report of a member that does not respond stays valid until it is too old.
-        if let Ok(response) = self.peers.peer(member.id, &member.member).introduce().await
-            && response.cluster == self.identity.cluster
-        {
+        if let Some(response) = self.probe(&member).await {
             self.disk_quota.note_report(member.id, response.no_space);
             self.decide_growth();
         }
@@ -185,7 +183,7 @@ impl Inner {
     }
 }
 
-/// Monitors the disk space of the other members.
+/// Monitors the disk space of the other members. Its requests also show which of them this member reaches.
 pub(super) async fn monitor(inner: Arc<Inner>) {
     let mut last_transfer = None::<Instant>;
     let mut requests = FuturesUnordered::new();

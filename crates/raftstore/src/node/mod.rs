@@ -34,6 +34,7 @@ mod maintenance;
 pub(crate) mod member_file;
 mod members;
 mod peer;
+mod probe;
 mod propose;
 mod range_stream;
 mod read;
@@ -413,9 +414,7 @@ impl Node {
             return;
         }
 
-        // In an idle cluster, a member that is down has all entries, too.
-        let responding = self.inner.successor(|id| self.inner.responds(id));
-        let Some(successor) = responding.or_else(|| self.inner.successor(|_| true)) else { return };
+        let Some(successor) = self.inner.running_successor().await else { return };
 
         if let Err(error) = self.move_leader(successor).await {
             tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");

@@ -217,6 +217,8 @@ impl Inner {
             Ok(Err(PeerError::TimedOut)) | Err(_) => return Err(ProposeError::Final(NodeError::TIMED_OUT)),
         };
 
+        self.consensus.links().note_response(leader);
+
         // The command is applied on the leader. The client may read from this member next, so wait until it is applied
         // here, too. A member without disk space can't receive it, and rejects linearizable reads until it has.
         match timeout_at(deadline, self.consensus.wait_applied(response.index)).await {

@@ -116,6 +116,7 @@ impl Inner {
 
         match self.consensus.while_leads(leader, peer.read_index(request)).await {
             Ok(response) => {
+                self.consensus.links().note_response(leader);
                 // Entries that this member has applied count only if they are those of the leader.
                 let read = response.read.map(|read| EntryId { term: read.term, index: read.index });
                 let leaders_term = read.map_or(0, |read| read.term);

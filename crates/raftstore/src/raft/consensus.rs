@@ -15,6 +15,7 @@ pub use status::{Leadership, MemberStatus, Progress};
 use super::confirmations::{Confirmations, is_quorum};
 use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
+use super::links::Links;
 use super::log_position::{LogPosition, SharedPosition};
 use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
@@ -92,6 +93,7 @@ pub struct Consensus {
     participation: Arc<Mutex<Participation>>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
+    links: Arc<Links>,
     position: SharedPosition,
     log_reader: LogReader,
     /// What a leader has shown to be wrong with the log of this member.
@@ -131,12 +133,14 @@ impl Consensus {
         let config = Arc::new(config(timeouts)?);
         let confirmations = Arc::new(Confirmations::default());
         let pre_votes = Arc::new(PreVotes::default());
+        let links = Arc::new(Links::new(timeouts.election));
         let network = Network::new(
             peers,
             Arc::clone(&store),
             Arc::new(Acknowledgements::default()),
             Arc::clone(&confirmations),
             Arc::clone(&pre_votes),
+            Arc::clone(&links),
         );
 
         let log_reader = log.reader();
@@ -161,6 +165,7 @@ impl Consensus {
             participation: Arc::default(),
             confirmations,
             pre_votes,
+            links,
             position,
             log_reader,
             log_fault: watch::Sender::new(None),
@@ -310,10 +315,20 @@ impl Consensus {
         self.inspect(|state| state.vote_ref().leader_id.term).await
     }
 
+    /// Which members this one reaches.
+    pub(crate) fn links(&self) -> &Links {
+        &self.links
+    }
+
     fn is_quorum_with(&self, follower: u64) -> bool {
+        self.is_quorum(|voter| voter == self.id || voter == follower)
+    }
+
+    /// Whether the voters that `counts` selects are a quorum.
+    pub(crate) fn is_quorum(&self, counts: impl Fn(u64) -> bool) -> bool {
         let metrics = self.metrics.borrow_watched();
         let configs = metrics.membership_config.membership().get_joint_config();
-        is_quorum(configs, |voter| voter == self.id || voter == follower)
+        is_quorum(configs, counts)
     }
 
     /// The read index is an entry of the leader's term.

@@ -65,7 +65,7 @@ pub(super) fn wire_appended(result: &StreamAppendResult<Config>) -> wire::Append
         Err(StreamAppendError::Conflict(id)) => Outcome::Conflict(wire_log_id(id)),
         Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(wire_vote(vote)),
     };
-    wire::AppendResponse { outcome: Some(outcome), is_in_doubt: false }
+    wire::AppendResponse { outcome: Some(outcome), ..wire::AppendResponse::default() }
 }
 
 /// Converts the response to an append request. `None` if the member has no disk space.

@@ -14,6 +14,7 @@ mod consensus;
 mod disk_quota;
 mod initial_state;
 mod leader_contact;
+mod links;
 mod lockstep_stream;
 mod log_position;
 mod log_reversion;

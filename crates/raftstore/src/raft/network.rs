@@ -2,6 +2,7 @@
 
 use super::confirmations::Confirmations;
 use super::initial_state::members;
+use super::links::Links;
 use super::lockstep_stream::{LockstepStream, lockstep_requests};
 use super::log_reversion::{Acknowledged, Acknowledgements, Conflict};
 use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfer, wire_vote_request};
@@ -42,6 +43,7 @@ pub(super) struct Network {
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
+    links: Arc<Links>,
 }
 
 /// Connection to one member. openraft keeps it as long as this member leads, so it has to follow changes of the
@@ -56,6 +58,7 @@ pub(super) struct Connection {
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
+    links: Arc<Links>,
     /// Whether openraft sends only heartbeats on it, one after the other.
     is_for_heartbeats: bool,
     /// The stream of the last successful heartbeat, with the URLs for which it was opened.
@@ -70,8 +73,9 @@ impl Network {
         acknowledgements: Arc<Acknowledgements>,
         confirmations: Arc<Confirmations>,
         pre_votes: Arc<PreVotes>,
+        links: Arc<Links>,
     ) -> Network {
-        Network { peers, store, acknowledgements, confirmations, pre_votes }
+        Network { peers, store, acknowledgements, confirmations, pre_votes, links }
     }
 }
 
@@ -87,6 +91,7 @@ impl RaftNetworkFactory<Config> for Network {
             acknowledgements: Arc::clone(&self.acknowledgements),
             confirmations: Arc::clone(&self.confirmations),
             pre_votes: Arc::clone(&self.pre_votes),
+            links: Arc::clone(&self.links),
             is_for_heartbeats: false,
             heartbeats: None,
         }
@@ -265,6 +270,7 @@ impl Connection {
             }
         };
         let (response, stream) = sent.map_err(rpc_error)?;
+        self.links.note_heartbeat(self.target, response.cannot_reach_leader);
 
         let result = follower.read(response)?;
         // A conflict in the log also shows that the follower accepts this term.
@@ -459,6 +465,7 @@ mod tests {
             Arc::default(),
             Arc::default(),
             Arc::default(),
+            Arc::new(Links::new(RESPONSE_TIMEOUT)),
         );
         let mut connection = network.new_client(3, &Member::default()).await;
         let option = || RPCOption::new(Duration::from_secs(1));

@@ -55,6 +55,8 @@ pub struct AppendRequest {
 pub struct AppendResponse {
     #[prost(bool, tag = "5")]
     pub is_in_doubt: bool,
+    #[prost(bool, tag = "6")]
+    pub cannot_reach_leader: bool,
     #[prost(oneof = "append_response::Outcome", tags = "1, 2, 3, 4")]
     pub outcome: ::core::option::Option<append_response::Outcome>,
 }

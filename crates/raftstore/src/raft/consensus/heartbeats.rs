@@ -2,6 +2,7 @@
 //!
 //! A leader without a quorum pauses its heartbeats, because the followers that it still reaches would never vote
 //! for another member. That is etcd's CheckQuorum. openraft can't step down, so after a pause it tries again.
+//! A leader that a majority can't reach transfers its leadership.
 
 use super::error::stopped;
 use super::status::has_other_members;
@@ -39,9 +40,39 @@ impl Consensus {
             if !is_paused {
                 self.raft.trigger().heartbeat().await.map_err(stopped)?;
             }
+            self.give_way_if_unreachable().await?;
             sleep(self.timeouts.heartbeat).await;
         }
         Ok(())
+    }
+
+    /// Transfers leadership if the followers that can't reach this leader are a quorum. Fewer could not elect one of
+    /// them, because their vote requests do not arrive here. Nor do the entries of the successor, so this member can't
+    /// win the next election.
+    async fn give_way_if_unreachable(&self) -> Result<(), ConsensusError> {
+        let cut_off = self.links.cut_off_followers();
+        if !self.is_quorum(|voter| cut_off.contains(&voter)) {
+            return Ok(());
+        }
+
+        let voters = cut_off.into_iter().filter(|id| !self.is_learner(*id));
+        let Some(successor) = voters.max_by_key(|id| self.match_index(*id)) else { return Ok(()) };
+        tracing::warn!(
+            to = format!("{successor:x}"),
+            "a majority can't reach the peer URLs of this leader; transferring leadership"
+        );
+        self.links.forget_reports();
+        self.transfer_leader(successor).await
+    }
+
+    /// Whether this follower can't reach its leader, and could replace it. If it reaches no majority either, the fault
+    /// is its own.
+    pub(super) fn cannot_reach_leader(&self) -> bool {
+        let reaches = |member| member == self.id || self.links.reaches(member);
+        if self.leadership().leader.is_none_or(reaches) {
+            return false;
+        }
+        self.is_quorum(reaches) && self.participation.lock().check_may_lead().is_ok()
     }
 
     /// When the last message was sent that a quorum has acknowledged.

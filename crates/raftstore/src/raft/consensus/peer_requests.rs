@@ -70,7 +70,7 @@ impl Consensus {
 
         // A doubt begins only at a start. It may end while this stream still reports what was missing.
         let is_in_doubt = self.doubt().is_some();
-        let log_fault = self.log_fault.clone();
+        let consensus = self.clone();
         let responses = self.respond_in_order(checked.boxed()).map(move |result| {
             response_counter.count();
 
@@ -79,11 +79,15 @@ impl Consensus {
                 && missing.index < acknowledged.load(Ordering::SeqCst)
                 && !is_in_doubt
             {
-                log_fault.send_replace(Some(LogFault::Reverted));
+                consensus.log_fault.send_replace(Some(LogFault::Reverted));
             }
 
             match result {
-                Ok(result) => Ok(wire::AppendResponse { is_in_doubt, ..wire_appended(&result) }),
+                Ok(result) => Ok(wire::AppendResponse {
+                    is_in_doubt,
+                    cannot_reach_leader: consensus.cannot_reach_leader(),
+                    ..wire_appended(&result)
+                }),
                 Err(error) => Err(unavailable(&error)),
             }
         });
@@ -273,7 +277,7 @@ impl AppendRejection {
         match self {
             AppendRejection::NoSpace => {
                 let outcome = wire::append_response::Outcome::NoSpace(wire::NoSpace {});
-                Ok(wire::AppendResponse { outcome: Some(outcome), is_in_doubt: false })
+                Ok(wire::AppendResponse { outcome: Some(outcome), ..wire::AppendResponse::default() })
             }
             AppendRejection::Failed(error) => Err(error),
         }
