@@ -48,7 +48,7 @@ impl Auth for Service {
         request: Request<pb::AuthenticateRequest>,
     ) -> Reply<pb::AuthenticateResponse> {
         // The request may carry the expired token that it replaces, so only its certificate is read.
-        self.check_admission(wants_leader(request.metadata()))?;
+        self.check_stream_admission(wants_leader(request.metadata()))?;
         let connected = self.node.for_user(self.credentials(&request).certificate_name);
         let pb::AuthenticateRequest { name, password } = request.into_inner();
         let token = connected.log_in(name, password).await?;

@@ -104,6 +104,17 @@ impl Service {
         Ok(())
     }
 
+    /// Like [`check_admission`](Self::check_admission), for a stream that clients resume, and for the login before it.
+    pub(super) fn check_stream_admission(&self, wants_leader: bool) -> Result<(), Status> {
+        self.check_admission(wants_leader).map_err(|status| self.resumable_while_starting(status))
+    }
+
+    /// etcd's Go client gives up a stream after `no leader`, and after the error of a learner. It never gets those from
+    /// an etcd that is starting, which does not serve yet. After another `Unavailable`, it tries the next member.
+    fn resumable_while_starting(&self, status: Status) -> Status {
+        if self.node.is_starting() { Status::unavailable("pintle: the member is starting") } else { status }
+    }
+
     /// Rejects the request of a client that requires a leader, if this member can't use one.
     pub(super) fn check_leader(&self, wants_leader: bool) -> Result<(), Status> {
         if wants_leader && !self.node.follows_leader() {
@@ -125,7 +136,7 @@ impl Service {
         tokio::select! {
             biased;
             () = self.node.stopping() => Status::unavailable("etcdserver: server stopped"),
-            () = leaderless => no_leader(),
+            () = leaderless => self.resumable_while_starting(no_leader()),
         }
     }
 }

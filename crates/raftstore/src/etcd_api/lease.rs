@@ -48,7 +48,7 @@ impl Lease for Service {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let is_leader_required = wants_leader(request.metadata());
         let credentials = self.credentials(&request);
-        self.check_admission(is_leader_required)?;
+        self.check_stream_admission(is_leader_required)?;
         let requests = request.into_inner();
 
         let service = Arc::new(self.clone());

@@ -1,12 +1,13 @@
 //! Linearizable reads on any member. One read index request to the leader serves all waiting reads. They continue when
 //! that index is applied on this member.
 
-use super::{Inner, NodeError, Result};
+use super::{Inner, Node, NodeError, Result};
 use crate::log::EntryId;
-use crate::raft::{ConsensusError, PeerError, Rejection};
+use crate::raft::{ConsensusError, Lag, PeerError, Rejection};
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::peer::ReadIndexRequest;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -24,12 +25,14 @@ type Waiting = oneshot::Sender<Result<()>>;
 #[derive(Debug)]
 pub(super) struct LinearizableReads {
     queue: mpsc::Sender<Waiting>,
+    /// Whether a read has shown that this member has caught up since its start.
+    has_caught_up: AtomicBool,
 }
 
 impl LinearizableReads {
     pub(super) fn new() -> (LinearizableReads, mpsc::Receiver<Waiting>) {
         let (queue, receiver) = mpsc::channel(WAITING_MAX);
-        (LinearizableReads { queue }, receiver)
+        (LinearizableReads { queue, has_caught_up: AtomicBool::new(false) }, receiver)
     }
 
     /// Waits until all writes acknowledged before this call can be read on this member.
@@ -54,6 +57,9 @@ pub(super) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<W
         }
 
         let outcome = inner.confirm_read().await;
+        if outcome.is_ok() && inner.is_starting() && inner.keeps_up() {
+            inner.reads.has_caught_up.store(true, Ordering::Relaxed);
+        }
         for sender in waiting {
             // The reader may no longer wait.
             let _ = sender.send(outcome.clone());
@@ -61,7 +67,34 @@ pub(super) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<W
     }
 }
 
+/// Reads until this member has caught up, so that its start also ends if no client reads.
+pub(super) async fn complete_start(inner: Arc<Inner>) {
+    while inner.is_starting() {
+        if inner.keeps_up()
+            && let Err(error) = inner.reads.linearize().await
+        {
+            tracing::debug!(%error, "this member has not caught up since its start; trying again");
+        }
+        inner.next_tick(inner.timeouts.heartbeat).await;
+    }
+}
+
+impl Node {
+    /// Whether this member has not yet caught up with a leader since its start. etcd serves no client until then.
+    pub(crate) fn is_starting(&self) -> bool {
+        self.inner.is_starting()
+    }
+}
+
 impl Inner {
+    fn is_starting(&self) -> bool {
+        !self.reads.has_caught_up.load(Ordering::Relaxed)
+    }
+
+    fn keeps_up(&self) -> bool {
+        self.follows_leader() && self.consensus.lag() == Lag::None && self.consensus.doubt().is_none()
+    }
+
     /// Whether all acknowledged writes are applied here without asking anybody. This holds if this member is the only
     /// voter and has applied an entry of its current term, because it acknowledges only applied writes.
     pub(super) fn is_current(&self) -> bool {

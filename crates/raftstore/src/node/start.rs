@@ -7,7 +7,7 @@ use super::ids::IdGenerator;
 use super::leases::{LeaseExpiry, revoke_expired_leases};
 use super::local_data_dir::LocalDataDir;
 use super::member_file::MemberFile;
-use super::read::{LinearizableReads, confirm_reads};
+use super::read::{LinearizableReads, complete_start, confirm_reads};
 use super::telemetry::{self, NodeCounters};
 use super::{
     FatalError, Inner, Node, alarms, data_loss, disk_stall, doubt, integrity, join, maintenance, members,
@@ -394,6 +394,7 @@ impl Node {
 
         node.run(inner.consensus.submit_proposals());
         node.run(confirm_reads(Arc::clone(&inner), read_queue));
+        node.run(complete_start(Arc::clone(&inner)));
         node.run(revoke_expired_leases(Arc::clone(&inner)));
         node.run(maintenance::snapshot_and_purge_log(Arc::clone(&inner)));
         node.run(maintenance::watch_leadership(Arc::clone(&inner)));

@@ -20,6 +20,7 @@ mod range_streams;
 mod reconfigure;
 mod requests;
 mod snapshots;
+mod starting;
 mod tls;
 mod versions;
 mod watch_streams;

@@ -160,6 +160,7 @@ fn certain_error(text: &str) -> Option<Error> {
         // Rejected before the proposal.
         "etcdserver: too many requests" => Error::NotApplied(Reason::TooManyRequests),
         "etcdserver: no leader" | "etcdserver: not leader" => Error::NotApplied(Reason::NoLeader),
+        "pintle: the member is starting" => Error::NotApplied(Reason::NoLeader),
         // Dropped by Raft, during a leadership transfer or with too many uncommitted entries.
         PROPOSAL_DROPPED => Error::NotApplied(Reason::Unavailable(text.into())),
         "pintle: the tenant has too many leases" => Error::NotApplied(Reason::Unavailable(text.into())),

@@ -28,7 +28,7 @@ impl Watch for Service {
         request: Request<Streaming<WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let is_leader_required = wants_leader(request.metadata());
-        self.check_admission(is_leader_required)?;
+        self.check_stream_admission(is_leader_required)?;
         let credentials = self.credentials(&request);
 
         let service = Arc::new(self.clone());
