@@ -135,7 +135,8 @@ impl Node {
         match self.inner.consensus.read_index_for(request.follower, request.term).await {
             Ok(entry_id) => {
                 let read = pintle_wire::pintle::raft::LogId { term: entry_id.term, index: entry_id.index };
-                Ok(wire::ReadIndexResponse { read: Some(read), is_streaming: true })
+                let term_nonce = self.inner.consensus.term_nonce(read.term);
+                Ok(wire::ReadIndexResponse { read: Some(read), is_streaming: true, term_nonce })
             }
             Err(ConsensusError::NotLeader(leader)) => Err(PeerError::Rejected(Rejection::NotLeader(leader))),
             Err(error) => Err(unavailable(&error.to_string())),

@@ -25,6 +25,7 @@ use super::pre_votes::PreVotes;
 use super::proposal_queue::ProposalQueue;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::{Applier, entry_id};
+use super::term_nonces::TermNonces;
 use super::types::{Config, Member};
 use crate::log::{EntryId, Log, LogReader};
 use crate::store::Store;
@@ -94,6 +95,7 @@ pub struct Consensus {
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
     links: Arc<Links>,
+    term_nonces: Arc<TermNonces>,
     position: SharedPosition,
     log_reader: LogReader,
     /// What a leader has shown to be wrong with the log of this member.
@@ -134,6 +136,8 @@ impl Consensus {
         let confirmations = Arc::new(Confirmations::default());
         let pre_votes = Arc::new(PreVotes::default());
         let links = Arc::new(Links::new(timeouts.election));
+        let term_nonces = TermNonces::decode(log.state().vote);
+        let term_nonces = Arc::new(term_nonces.map_err(|error| ConsensusError::Stopped(error.to_string()))?);
         let network = Network::new(
             peers,
             Arc::clone(&store),
@@ -141,10 +145,11 @@ impl Consensus {
             Arc::clone(&confirmations),
             Arc::clone(&pre_votes),
             Arc::clone(&links),
+            Arc::clone(&term_nonces),
         );
 
         let log_reader = log.reader();
-        let log_store = LogStore::new(log, store.applied());
+        let log_store = LogStore::new(id, log, store.applied(), Arc::clone(&term_nonces));
         let log_store = log_store.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
         let position = log_store.position();
         let raft = Raft::new(id, config, network, log_store, applier).await;
@@ -166,6 +171,7 @@ impl Consensus {
             confirmations,
             pre_votes,
             links,
+            term_nonces,
             position,
             log_reader,
             log_fault: watch::Sender::new(None),
@@ -259,6 +265,12 @@ impl Consensus {
         let Some(leaders) = entries.find(|entry| position.is_contradicted_by(*entry)) else { return Ok(()) };
         self.log_fault.send_replace(Some(LogFault::Contradicted { committed: position.committed, leaders }));
         Err(ConsensusError::Stopped("its committed entries differ from those of the leader".to_owned()))
+    }
+
+    /// The random number that the leader of `term` has drawn, or 0 if it is unknown. A follower knows it only after it
+    /// has compared its terms with those of that leader.
+    pub(crate) fn term_nonce(&self, term: u64) -> u32 {
+        self.term_nonces.of(term).unwrap_or_default()
     }
 
     /// Returns the read index, confirmed by a quorum: a read that has applied it sees all writes acknowledged before

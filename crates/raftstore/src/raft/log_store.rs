@@ -1,9 +1,10 @@
 //! Adapter from the log to openraft's log storage.
 
-use super::codec::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote};
+use super::codec::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id};
 use super::log_position::{LogPosition, SharedPosition};
 use super::salvage::read_id;
 use super::state_machine::entry_id;
+use super::term_nonces::TermNonces;
 use super::types::{Config, Entry, LogId, Vote};
 use crate::executor;
 use crate::log::{self, EntryId, Log, LogError, LogReader, Purged};
@@ -23,8 +24,10 @@ const READ_MAX: usize = 8 << 20;
 /// Writer of the log for openraft.
 #[derive(Debug)]
 pub(super) struct LogStore {
+    member: u64,
     log: Log,
     position: SharedPosition,
+    term_nonces: Arc<TermNonces>,
 }
 
 /// Reader of the log for openraft, independent of the writer.
@@ -35,7 +38,12 @@ pub(super) struct LogStoreReader {
 
 impl LogStore {
     /// Creates the log store of `log`, whose entries are `applied` up to this one.
-    pub(super) fn new(log: Log, applied: Option<EntryId>) -> io::Result<LogStore> {
+    pub(super) fn new(
+        member: u64,
+        log: Log,
+        applied: Option<EntryId>,
+        term_nonces: Arc<TermNonces>,
+    ) -> io::Result<LogStore> {
         let state = log.state();
         let saved = state.committed.map(decode_log_id).transpose()?;
         let committed = saved.as_ref().map(entry_id).max(applied).unwrap_or_default();
@@ -45,7 +53,7 @@ impl LogStore {
         let term = state.vote.map(decode_vote).transpose()?.map_or(0, |vote| vote.leader_id.term);
 
         let position = LogPosition { term, last, flushed: last, committed };
-        Ok(LogStore { log, position: Arc::new(position.into()) })
+        Ok(LogStore { member, log, position: Arc::new(position.into()), term_nonces })
     }
 
     /// The position in the log, as it changes.
@@ -133,7 +141,10 @@ impl RaftLogStorage<Config> for LogStore {
         let (callback, wait) = durable();
         self.log.backlog().wait_for_capacity().await;
         self.position.lock().vote(vote.leader_id.term)?;
-        self.log.save_vote(encode_vote(vote), callback);
+        if vote.committed && vote.leader_id.voted_for == self.member {
+            self.term_nonces.draw(vote.leader_id.term);
+        }
+        self.log.save_vote(self.term_nonces.save_with(vote), callback);
         // A vote must be durable before it is sent, or this member could vote twice in a term after a crash.
         wait.await
     }
@@ -156,6 +167,13 @@ impl RaftLogStorage<Config> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
+        // They normally arrive with a new vote. After an upgrade, this member may have stored that vote without them.
+        if self.term_nonces.are_unsaved()
+            && let Some(vote) = self.log.state().vote
+        {
+            self.save_vote(&decode_vote(vote)?).await?;
+        }
+
         let encode = |entry: Entry| {
             self.position.lock().append(entry_id(&entry.log_id))?;
             Ok(log::Entry { index: entry.log_id.index, payload: encode_entry(&entry) })

@@ -12,7 +12,7 @@ use std::io;
 
 /// Maximum accepted term. Every election increments the term by one, so a member with a term near the maximum of `u64`
 /// could not continue.
-const TERM_MAX: u64 = u64::MAX >> 16;
+pub(super) const TERM_MAX: u64 = u64::MAX >> 16;
 
 pub(super) fn wire_append(request: &AppendEntriesRequest<Config>, acknowledged: u64) -> wire::AppendRequest {
     wire::AppendRequest {
@@ -21,6 +21,7 @@ pub(super) fn wire_append(request: &AppendEntriesRequest<Config>, acknowledged: 
         entries: request.entries.iter().map(encode_entry).collect(),
         committed: request.leader_commit.as_ref().map(wire_log_id),
         acknowledged,
+        term_nonces: Vec::new(),
     }
 }
 
@@ -87,6 +88,7 @@ pub(super) fn wire_vote_request(request: &VoteRequest<Config>, pre_vote: bool) -
         last: request.last_log_id.as_ref().map(wire_log_id),
         leadership_transfer: request.leadership_transfer,
         pre_vote,
+        term_nonces: Vec::new(),
     }
 }
 

@@ -28,6 +28,7 @@ mod salvage;
 mod snapshot_receiver;
 mod snapshot_sender;
 mod state_machine;
+mod term_nonces;
 mod types;
 
 pub(crate) use codec::{read_member, wire_member};

@@ -9,6 +9,7 @@ use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfe
 use super::peers::{Peer, PeerError, Peers, Rejection};
 use super::pre_votes::PreVotes;
 use super::snapshot_sender::send_snapshot;
+use super::term_nonces::TermNonces;
 use super::types::{Config, Member, Snapshot, SnapshotData, Vote};
 use crate::executor;
 use crate::snapshots::SnapshotFile;
@@ -44,6 +45,7 @@ pub(super) struct Network {
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
     links: Arc<Links>,
+    term_nonces: Arc<TermNonces>,
 }
 
 /// Connection to one member. openraft keeps it as long as this member leads, so it has to follow changes of the
@@ -59,6 +61,7 @@ pub(super) struct Connection {
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
     links: Arc<Links>,
+    term_nonces: Arc<TermNonces>,
     /// Whether openraft sends only heartbeats on it, one after the other.
     is_for_heartbeats: bool,
     /// The stream of the last successful heartbeat, with the URLs for which it was opened.
@@ -74,8 +77,9 @@ impl Network {
         confirmations: Arc<Confirmations>,
         pre_votes: Arc<PreVotes>,
         links: Arc<Links>,
+        term_nonces: Arc<TermNonces>,
     ) -> Network {
-        Network { peers, store, acknowledgements, confirmations, pre_votes, links }
+        Network { peers, store, acknowledgements, confirmations, pre_votes, links, term_nonces }
     }
 }
 
@@ -92,6 +96,7 @@ impl RaftNetworkFactory<Config> for Network {
             confirmations: Arc::clone(&self.confirmations),
             pre_votes: Arc::clone(&self.pre_votes),
             links: Arc::clone(&self.links),
+            term_nonces: Arc::clone(&self.term_nonces),
             is_for_heartbeats: false,
             heartbeats: None,
         }
@@ -140,9 +145,11 @@ impl RaftNetworkV2<Config> for Connection {
 
             let sent = Arc::new(AtomicU64::new(0));
             let counter = Arc::clone(&sent);
+            let mut unsent_nonces = self.term_nonces.all();
             let requests = stream::once(std::future::ready(first)).chain(input).map(move |request| {
                 counter.fetch_add(1, Ordering::Relaxed);
-                wire_append(&request, required)
+                let term_nonces = std::mem::take(&mut unsent_nonces);
+                AppendRequest { term_nonces, ..wire_append(&request, required) }
             });
 
             let peer = self.peers.peer(self.target, &member);
@@ -264,7 +271,8 @@ impl Connection {
             Some((urls, stream)) if urls == member.peer_urls => stream.send(request).await,
             _ => {
                 let peer = self.peers.peer(self.target, &member);
-                let (sender, requests) = lockstep_requests(request);
+                let first = AppendRequest { term_nonces: self.term_nonces.all(), ..request };
+                let (sender, requests) = lockstep_requests(first);
                 let responses = peer.append(requests).await.map_err(rpc_error)?;
                 LockstepStream::open(sender, responses).await
             }
@@ -286,7 +294,9 @@ impl Connection {
     }
 
     async fn request_vote(&self, request: VoteRequest<Config>, pre_vote: bool) -> Rpc<VoteResponse<Config>> {
-        let response = self.peer().vote(wire_vote_request(&request, pre_vote)).await.map_err(rpc_error)?;
+        let mut request = wire_vote_request(&request, pre_vote);
+        request.term_nonces = self.term_nonces.all();
+        let response = self.peer().vote(request).await.map_err(rpc_error)?;
         read_voted(response).map_err(invalid_message)
     }
 }
@@ -466,6 +476,7 @@ mod tests {
             Arc::default(),
             Arc::default(),
             Arc::new(Links::new(RESPONSE_TIMEOUT)),
+            Arc::default(),
         );
         let mut connection = network.new_client(3, &Member::default()).await;
         let option = || RPCOption::new(Duration::from_secs(1));

@@ -86,13 +86,16 @@ pub(crate) fn required_state(found: &FoundLog) -> io::Result<Option<u64>> {
 /// # Errors
 /// If a vote can't be decoded.
 pub(crate) fn latest_vote(found: &FoundLog, member: u64, term_min: u64) -> io::Result<Option<Bytes>> {
-    let votes = found.votes().into_iter().map(decode_vote).collect::<io::Result<Vec<Vote>>>()?;
-    let mut latest = votes.into_iter().max_by_key(|vote| (vote.leader_id.term, vote.committed));
+    // The stored bytes are returned, because they also have the nonces of the terms.
+    let votes = found.votes().into_iter().map(|stored| Ok((decode_vote(stored.clone())?, stored)));
+    let votes = votes.collect::<io::Result<Vec<(Vote, Bytes)>>>()?;
+    let latest = votes.into_iter().max_by_key(|(vote, _)| (vote.leader_id.term, vote.committed));
 
-    if latest.map_or(0, |vote| vote.leader_id.term) < term_min {
-        latest = Some(Vote { leader_id: LeaderId { term: term_min, voted_for: member }, committed: false });
+    if latest.as_ref().map_or(0, |(vote, _)| vote.leader_id.term) < term_min {
+        let vote = Vote { leader_id: LeaderId { term: term_min, voted_for: member }, committed: false };
+        return Ok(Some(encode_vote(&vote)));
     }
-    Ok(latest.as_ref().map(encode_vote))
+    Ok(latest.map(|(_, stored)| stored))
 }
 
 /// The hard state of a log that begins after the `applied` entry.

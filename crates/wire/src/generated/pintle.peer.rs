@@ -38,7 +38,7 @@ pub struct MembersResponse {
     #[prost(message, repeated, tag = "1")]
     pub members: ::prost::alloc::vec::Vec<super::raft::Member>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AppendRequest {
     #[prost(message, optional, tag = "1")]
     pub vote: ::core::option::Option<super::raft::Vote>,
@@ -50,6 +50,8 @@ pub struct AppendRequest {
     pub committed: ::core::option::Option<super::raft::LogId>,
     #[prost(uint64, tag = "5")]
     pub acknowledged: u64,
+    #[prost(message, repeated, tag = "6")]
+    pub term_nonces: ::prost::alloc::vec::Vec<super::raft::TermNonce>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AppendResponse {
@@ -80,7 +82,7 @@ pub struct Matched {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NoSpace {}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VoteRequest {
     #[prost(message, optional, tag = "1")]
     pub vote: ::core::option::Option<super::raft::Vote>,
@@ -90,6 +92,8 @@ pub struct VoteRequest {
     pub leadership_transfer: bool,
     #[prost(bool, tag = "4")]
     pub pre_vote: bool,
+    #[prost(message, repeated, tag = "5")]
+    pub term_nonces: ::prost::alloc::vec::Vec<super::raft::TermNonce>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct VoteResponse {
@@ -170,6 +174,8 @@ pub struct ReadIndexResponse {
     pub read: ::core::option::Option<super::raft::LogId>,
     #[prost(bool, tag = "2")]
     pub is_streaming: bool,
+    #[prost(fixed32, tag = "3")]
+    pub term_nonce: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ProposeRequest {

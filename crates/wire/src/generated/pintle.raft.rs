@@ -15,6 +15,18 @@ pub struct Vote {
     #[prost(bool, tag = "3")]
     pub committed: bool,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TermNonce {
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    #[prost(fixed32, tag = "2")]
+    pub nonce: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct VoteSuffix {
+    #[prost(message, repeated, tag = "15")]
+    pub term_nonces: ::prost::alloc::vec::Vec<TermNonce>,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Entry {
     #[prost(message, optional, tag = "1")]

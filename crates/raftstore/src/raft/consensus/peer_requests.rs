@@ -1,7 +1,9 @@
 //! Raft messages from other members: append entries, votes, leadership transfer and snapshots.
 
 use super::super::codec::wire_vote;
-use super::super::messages::{read_append, read_transfer, read_vote_request, wire_appended, wire_voted};
+use super::super::messages::{
+    read_append, read_transfer, read_vote_request, vote, wire_appended, wire_voted,
+};
 use super::super::network::RESPONSE_TIMEOUT;
 use super::super::peers::{PeerError, Rejection};
 use super::super::snapshot_receiver::Received;
@@ -130,9 +132,11 @@ impl Consensus {
         request: Result<wire::AppendRequest, PeerError>,
     ) -> Result<AppendEntriesRequest<Config>, AppendRejection> {
         let request = request.map_err(AppendRejection::Failed)?;
+        self.check_terms_of_leader(&request).map_err(AppendRejection::Failed)?;
+
         let committed = request.committed.map_or(0, |id| id.index);
         let applied = *self.applied.borrow();
-        // Before the checks: a request that is rejected still shows that the leader is alive.
+        // Before the other checks: a request that is rejected still shows that the leader is alive.
         self.leader_contact.note(committed, applied);
 
         self.participation.lock().check_log_writable().map_err(AppendRejection::Failed)?;
@@ -150,12 +154,47 @@ impl Consensus {
         Ok(request)
     }
 
+    /// Compares the nonces of a leader's terms with those of this member, and adopts them if they agree.
+    fn check_terms_of_leader(&self, request: &wire::AppendRequest) -> Result<(), PeerError> {
+        if request.term_nonces.is_empty() {
+            return Ok(());
+        }
+
+        let leader = vote(request.vote).map_err(invalid_message)?.leader_id;
+        let position = self.log_position();
+        // openraft rejects a former leader, and tells it the current term.
+        if leader.term < position.term {
+            return Ok(());
+        }
+
+        let Some(term) = self.term_nonces.reused_term(&request.term_nonces, position.last.term) else {
+            self.term_nonces.adopt(&request.term_nonces, leader.term);
+            return Ok(());
+        };
+
+        // The first leader of the term may return from a pause. It must not stop the majority that serves without it.
+        let has_other_leader =
+            self.has_leader_contact() && self.leadership().leader != Some(leader.voted_for);
+        if !has_other_leader {
+            let leaders = EntryId { term: leader.term, index: request.committed.map_or(0, |id| id.index) };
+            self.log_fault
+                .send_replace(Some(LogFault::Contradicted { committed: position.committed, leaders }));
+        }
+        Err(report_reused_term(leader.voted_for, term))
+    }
+
     /// Handles a vote request.
     ///
     /// # Errors
     /// [`PeerError::Rejected`].
     pub async fn vote(&self, request: wire::VoteRequest) -> Result<wire::VoteResponse, PeerError> {
         self.participation.lock().check_may_vote()?;
+
+        // The candidate's log may look more complete than this one, and still lack its entries.
+        if let Some(term) = self.term_nonces.reused_term(&request.term_nonces, self.log_position().last.term)
+        {
+            return Err(report_reused_term(request.vote.unwrap_or_default().node, term));
+        }
 
         let pre_vote = request.pre_vote;
         let request = read_vote_request(request).map_err(invalid_message)?;
@@ -282,6 +321,16 @@ impl AppendRejection {
             AppendRejection::Failed(error) => Err(error),
         }
     }
+}
+
+fn report_reused_term(sender: u64, term: u64) -> PeerError {
+    tracing::error!(
+        member = format!("{sender:x}"),
+        term,
+        "another member has different entries of the same term, because data directories went back in time; \
+         rejecting its requests"
+    );
+    PeerError::Rejected(Rejection::Unavailable(format!("it has different entries of term {term}")))
 }
 
 fn invalid_message(error: io::Error) -> PeerError {
