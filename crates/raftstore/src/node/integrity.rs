@@ -7,6 +7,7 @@
 //! periodically    The leader compares the others with itself. A CORRUPT alarm for each different member stops all
 //!                 writes until an operator has removed the member or disarmed the alarm (etcd's
 //!                 server/etcdserver/corrupt.go).
+//! again           A comparison that has missed a member is repeated when that member responds.
 //! ```
 
 use super::{FatalError, Inner, NodeError, Result};
@@ -20,6 +21,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Number of retries for members that have not applied as much yet, or are compacted at another revision.
 const TRIES: u32 = 5;
@@ -28,62 +30,121 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Revision of a state without writes.
 const EMPTY_REVISION: u64 = 1;
 
+/// Time until an incomplete comparison is repeated. It doubles each time, because each member reads all its data.
+const REPEAT_FIRST: Duration = Duration::from_secs(5);
+/// Maximum of that time.
+const REPEAT_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// What happens to a member whose state differs from that of a majority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Remedy {
+    /// It stops after the comparison at its own start, so that the others can go on writing.
+    Stop,
+    /// It gets a CORRUPT alarm.
+    Alarm,
+}
+
+/// What is left to do after a comparison.
+enum Remaining {
+    Nothing,
+    /// These members were not compared.
+    Members(Vec<u64>),
+    /// Another member differs, and needs an alarm unless it stops.
+    Alarm,
+}
+
 /// Compares the states after the start and then periodically.
 pub(super) async fn compare_states(inner: Arc<Inner>) {
-    let mut at_start = inner.store.revision() > EMPTY_REVISION;
-    loop {
-        if at_start {
-            while let Err(error) = inner.reads.linearize().await {
-                tracing::debug!(%error, "the state comparison waits for a leader");
-                tokio::time::sleep(PAUSE).await;
-            }
-        } else if let Some(interval) = inner.resource_limits.corrupt_check_interval {
-            tokio::time::sleep(interval).await;
-        } else {
-            return;
-        }
+    if inner.store.revision() > EMPTY_REVISION {
+        inner.compare_all(Remedy::Stop).await;
+    }
 
-        if (at_start || inner.consensus.leadership().is_leader)
-            && let Err(error) = inner.compare(at_start).await
-        {
-            tracing::warn!(%error, "can't compare the members' states; trying again with the next comparison");
+    let Some(interval) = inner.resource_limits.corrupt_check_interval else { return };
+    loop {
+        tokio::time::sleep(interval).await;
+        if inner.consensus.leadership().is_leader {
+            inner.compare_all(Remedy::Alarm).await;
         }
-        at_start = false;
     }
 }
 
 impl Inner {
-    async fn compare(&self, at_start: bool) -> Result<()> {
-        let member_count = self.consensus.members().len();
-        if member_count < 2 {
-            return Ok(());
+    /// Repeats the comparison until it has covered all members.
+    async fn compare_all(&self, mut remedy: Remedy) {
+        let mut delay = REPEAT_FIRST;
+        loop {
+            while let Err(error) = self.reads.linearize().await {
+                tracing::debug!(%error, "the state comparison waits for a leader");
+                tokio::time::sleep(PAUSE).await;
+            }
+
+            match self.compare(remedy).await {
+                Ok(Remaining::Nothing) => return,
+                Ok(Remaining::Members(missing)) => {
+                    self.wait_for_any(&missing).await;
+                    // The member that returns may just have started.
+                    remedy = Remedy::Stop;
+                }
+                Ok(Remaining::Alarm) => remedy = Remedy::Alarm,
+                Err(error) => tracing::warn!(%error, "can't compare the members' states; trying again"),
+            }
+
+            tokio::time::sleep(delay).await;
+            delay = REPEAT_MAX.min(2 * delay);
+        }
+    }
+
+    /// Waits until one of these members is reachable or removed, or the others are due for a periodic comparison.
+    async fn wait_for_any(&self, missing: &[u64]) {
+        let started = Instant::now();
+        let interval = self.resource_limits.corrupt_check_interval.unwrap_or(Duration::MAX);
+        let is_absent = |id: &u64| self.member(*id).is_some() && !self.consensus.links().reaches(*id);
+        while missing.iter().all(is_absent) && started.elapsed() < interval {
+            self.next_tick(PAUSE).await;
+        }
+    }
+
+    async fn compare(&self, remedy: Remedy) -> Result<Remaining> {
+        let members = self.consensus.members();
+        if members.len() < 2 {
+            return Ok(Remaining::Nothing);
         }
 
         let (revision, hashes) = self.hashes().await?;
-        self.counters.comparisons.fetch_add(1, Ordering::Relaxed);
+        let ids = members.iter().map(|member| member.id);
+        let missing: Vec<u64> = ids.filter(|id| !hashes.contains_key(id)).collect();
+        if missing.is_empty() {
+            self.counters.comparisons.fetch_add(1, Ordering::Relaxed);
+        }
 
         let own_id = self.identity.member;
-        match compare_hashes(member_count, &hashes) {
-            Comparison::Equal if hashes.len() < member_count => {
-                let missing = member_count - hashes.len();
-                tracing::warn!(revision, missing, "the states of some members were not compared");
+        match compare_hashes(members.len(), &hashes) {
+            Comparison::Equal if !missing.is_empty() => {
+                tracing::warn!(
+                    revision,
+                    missing = missing.len(),
+                    "the states of some members were not compared; trying again when they respond"
+                );
+                return Ok(Remaining::Members(missing));
             }
             Comparison::Equal => {
                 tracing::info!(revision, members = hashes.len(), "the members' states are identical");
             }
-            Comparison::Different { corrupt, by_majority: true } if at_start && corrupt.contains(&own_id) => {
+            Comparison::Different { corrupt, by_majority: true }
+                if remedy == Remedy::Stop && corrupt.contains(&own_id) =>
+            {
                 let error = FatalError::Corrupt { member: own_id, revision };
                 tracing::error!("{error}");
                 self.fail(error);
             }
-            Comparison::Different { corrupt, by_majority: true } if at_start => {
-                // They notice it when they start, and the leader does at its next comparison.
+            Comparison::Different { corrupt, by_majority: true } if remedy == Remedy::Stop => {
                 let corrupt: Vec<_> = corrupt.iter().map(|id| format!("{id:x}")).collect();
                 tracing::error!(
                     ?corrupt,
                     revision,
                     "the state of these members differs from that of the majority"
                 );
+                return Ok(Remaining::Alarm);
             }
             Comparison::Different { corrupt, by_majority } => {
                 for member in &corrupt {
@@ -97,7 +158,7 @@ impl Inner {
                 self.raise(corrupt).await?;
             }
         }
-        Ok(())
+        Ok(Remaining::Nothing)
     }
 
     /// Raises an alarm for each of these members. Retries, because another member may raise the same alarm now, and the

@@ -40,8 +40,7 @@ async fn alarmed(members: &Members, about: &[u64]) {
 }
 
 async fn write_error(node: &Node) -> String {
-    // Members check the alarms of others periodically.
-    eventually!(node.put(put("key", "more")).await.err(), "writes are not rejected").await.to_string()
+    node.put(put("key", "more")).await.unwrap_err().to_string()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -116,4 +115,20 @@ async fn identical_members_raise_no_alarm() {
     }
     members.node(0).put(put("key", "more")).await.unwrap();
     assert_eq!(members.node(0).alarms(), []);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_comparison_is_repeated_when_a_missing_member_returns() {
+    let mut members = restored(&["right", "wrong", "right"], None).await;
+    let wrong = members.id(1);
+    failure(members.node(1)).await;
+    members.stop_all().await;
+
+    members.restart(0).await;
+    members.restart(2).await;
+    eventually!(members.node(0).put(put("other", "value")).await).await;
+
+    // The test does not stop it for its own finding, so it is like a member that was only paused.
+    members.restart(1).await;
+    alarmed(&members, &[wrong]).await;
 }
