@@ -48,6 +48,7 @@ async fn every_data_directory_is_guarded_against_etcd() {
     }
 
     // A directory of an earlier release, on which etcd has run.
+    fs::remove_file(path("first/member.copy")).unwrap();
     fs::remove_file(path("first/member/snap")).unwrap();
     fs::create_dir_all(path("first/member/snap")).unwrap();
     fs::write(path("first/member/snap/db"), "etcd's").unwrap();

@@ -13,6 +13,7 @@ use crate::log::{self, Log, LogError};
 use crate::node::etcd_guard::GUARD_DIRECTORY;
 use crate::node::local_data_dir::LocalDataDir;
 use crate::node::member_file::{BootstrapState, MEMBER_COPY, MEMBER_FILE, MEMBER_UNFINISHED, MemberFile};
+use crate::node::restore_guard::{self, UNFINISHED};
 use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
 use crate::records::StateMetadata;
@@ -31,7 +32,7 @@ use std::sync::mpsc::sync_channel;
 pub struct RestoreOptions {
     /// Path of the backup.
     pub backup: PathBuf,
-    /// Data directory to create. It must not exist or be empty.
+    /// Data directory to create. If it exists, it must be empty except for `lost+found`.
     pub directory: PathBuf,
     /// Name of this member.
     pub name: String,
@@ -77,10 +78,11 @@ pub struct Restored {
 /// # Errors
 /// [`BackupError`]; the directory is unchanged then.
 pub fn restore(options: &RestoreOptions, progress: Progress<'_>) -> Result<Restored, BackupError> {
-    let member = NewMember::read(options, progress)?;
+    // Reading takes long. If it is interrupted, no member may start on the directory as a new one.
     let data_dir = NewDataDir::begin(&options.directory)?;
+    let member = NewMember::read(options, progress)?;
     let restored = member.write(&data_dir.directory, progress)?;
-    data_dir.finish();
+    data_dir.finish(restored.identity.cluster)?;
     Ok(restored)
 }
 
@@ -355,26 +357,50 @@ struct NewDataDir {
 
 impl NewDataDir {
     fn begin(path: &Path) -> Result<NewDataDir, BackupError> {
-        let existed = match fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
-            Ok(true) => true,
-            Ok(false) => return Err(BackupError::NotEmpty(path.to_owned())),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
-            Err(source) => return Err(BackupError::Io { path: path.to_owned(), source }),
-        };
+        let io_error = |source| BackupError::Io { path: path.to_owned(), source };
+        let existed = path.try_exists().map_err(io_error)?;
+        if !is_empty(path).map_err(io_error)? {
+            return Err(BackupError::NotEmpty(path.to_owned()));
+        }
+
+        if path.join(UNFINISHED).exists() {
+            let _no_other_restore_runs = LocalDataDir::lock_existing(path)?;
+            fs::remove_file(path.join(UNFINISHED)).map_err(io_error)?;
+        }
 
         let directory = LocalDataDir::lock(path)?;
+        let data_dir = NewDataDir { path: path.to_owned(), directory, existed, finished: false };
+        restore_guard::mark_unfinished(path).map_err(io_error)?;
 
         // The name of a new directory is durable only when its parent is synced.
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let synced = fs::File::open(parent).and_then(|parent| parent.sync_all());
         synced.map_err(|source| BackupError::Io { path: parent.to_owned(), source })?;
 
-        Ok(NewDataDir { path: path.to_owned(), directory, existed, finished: false })
+        Ok(data_dir)
     }
 
-    fn finish(mut self) {
+    fn finish(mut self, cluster: u64) -> Result<(), BackupError> {
+        let marked = restore_guard::mark_restored(&self.path, cluster);
+        marked.map_err(|source| BackupError::Io { path: self.path.clone(), source })?;
         self.finished = true;
+        Ok(())
     }
+}
+
+/// Whether a directory has at most what a restore leaves if it is interrupted before it writes data.
+fn is_empty(path: &Path) -> io::Result<bool> {
+    for name in restore_guard::names(path)? {
+        let has_data = match name.as_str() {
+            "lock" | UNFINISHED => false,
+            "log" | "snapshots" => fs::read_dir(path.join(&name))?.next().is_some(),
+            _ => true,
+        };
+        if has_data {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 impl Drop for NewDataDir {
@@ -385,10 +411,11 @@ impl Drop for NewDataDir {
 
         // All files were created here, because the directory was empty and is locked. Ignore errors: a member
         // does not start with what is left.
+        let _ = restore_guard::unmark_restored(&self.path);
         for directory in ["log", "snapshots", GUARD_DIRECTORY] {
             let _ = fs::remove_dir_all(self.path.join(directory));
         }
-        for file in [MEMBER_FILE, MEMBER_COPY, MEMBER_UNFINISHED, "lock"] {
+        for file in [MEMBER_FILE, MEMBER_COPY, MEMBER_UNFINISHED, "lock", UNFINISHED] {
             let _ = fs::remove_file(self.path.join(file));
         }
 

@@ -13,6 +13,8 @@ mod page;
 mod read;
 mod write;
 
+pub(crate) use page::MAGIC;
+
 use crate::backup::initial_metadata;
 use crate::files::File;
 use crate::key_index::{ChangeId, LeaseRecord, Record, Version};

@@ -25,7 +25,7 @@ pub(super) const BUCKET: usize = 16;
 /// Flag of a leaf element that contains a bucket.
 pub(super) const IS_BUCKET: u32 = 1;
 
-const MAGIC: u32 = 0xED0C_DAED;
+pub(crate) const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 /// Length of a meta page's content without its checksum.
 const META_CHECKED: usize = 56;

@@ -22,6 +22,18 @@ pub enum DataDirError {
     /// Another process uses the directory.
     #[error("{} is in use by another process", .0.display())]
     InUse(PathBuf),
+    /// A restore into the directory has gone wrong.
+    #[error(
+        "{} can't be used: {fault}. To restore a backup, run `pintle ctl snapshot restore` with an empty --data-dir, \
+         and use that whole directory",
+        path.display()
+    )]
+    NotRestored {
+        /// The data directory.
+        path: PathBuf,
+        /// What has gone wrong.
+        fault: super::RestoreFault,
+    },
     /// `member.json` can't be read.
     #[error("{} can't be read: {reason}", path.display())]
     Unreadable {

@@ -13,8 +13,8 @@
 //! ```
 
 use super::data_dir::DataDirError;
-use super::etcd_guard;
 use super::member_file::MEMBER_FILE;
+use super::{etcd_guard, restore_guard};
 use crate::files::permissions;
 use rustix::fs::{FlockOperation, flock};
 use std::ffi::CStr;
@@ -54,6 +54,7 @@ impl LocalDataDir {
             move |source| DataDirError::Io { path, source }
         };
 
+        restore_guard::check(path)?;
         for name in ["log", "snapshots"] {
             permissions::create_directory(&path.join(name)).map_err(io_error(path))?;
         }
@@ -61,6 +62,8 @@ impl LocalDataDir {
         let lock_path = path.join("lock");
         let lock = permissions::file_options().create(true).truncate(false).write(true).open(&lock_path);
         let directory = LocalDataDir::with_lock(path, lock.map_err(io_error(&lock_path))?)?;
+
+        restore_guard::unmark_restored(path).map_err(io_error(path))?;
 
         if let Err(error) = permissions::restrict(path, &NAMES) {
             // For example if the directory belongs to another user who gave this one access.

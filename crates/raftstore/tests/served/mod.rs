@@ -19,6 +19,7 @@ mod pki;
 mod range_streams;
 mod reconfigure;
 mod requests;
+mod restore_recipes;
 mod reused_terms;
 mod snapshots;
 mod starting;

@@ -1,0 +1,163 @@
+//! Recipes for restoring etcd, applied to Pintle. Each gives the restored data, or the member refuses to start.
+
+use super::backups::{backup_of, restore, restore_options};
+use super::members::Members;
+use crate::fixtures::{get, in_process_options, put};
+use crate::{copy_directory, files_below};
+use pintle_raftstore::backup::{self, BackupError, RestoreOptions};
+use pintle_raftstore::node::{DataDirError, Node, StartError};
+use pintle_raftstore::peers::InProcessTransport;
+use pintle_testkit::eventually;
+use std::fs;
+use std::path::{Path, PathBuf};
+use tempfile::TempDir;
+
+/// A directory with a backup, in which the key has the value "saved".
+struct Machine(TempDir);
+
+impl Machine {
+    async fn new() -> Machine {
+        let members = Members::start_single().await;
+        members.node(0).put(put("key", "saved")).await.unwrap();
+        let machine = Machine(TempDir::new().unwrap());
+        fs::write(machine.path("backup"), backup_of(&members.client_urls()[0]).await).unwrap();
+        machine
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn options(&self, name: &str) -> RestoreOptions {
+        restore_options(&self.path("backup"), self.path(name), 0, &["http://member-0:2380".to_owned()])
+    }
+
+    fn restore(&self, name: &str) -> PathBuf {
+        restore(&self.options(name)).unwrap();
+        self.path(name)
+    }
+
+    /// Directories with later writes: of another cluster, and of an earlier restore of the same backup.
+    async fn used_directories(&self) -> [PathBuf; 2] {
+        let directories = [self.path("founded"), self.restore("restored-before")];
+        for directory in &directories {
+            let node = start(directory).await.unwrap();
+            eventually!(node.put(put("key", "later")).await).await;
+            node.stop().await;
+        }
+        directories
+    }
+}
+
+async fn start(directory: &Path) -> Result<Node, StartError> {
+    let transport = InProcessTransport::default();
+    eventually!(match Node::start(in_process_options(directory, 0, 1), &transport).await {
+        Err(StartError::DataDir(DataDirError::InUse(_))) => None,
+        started => Some(started),
+    })
+    .await
+}
+
+async fn assert_serves(directory: &Path, value: &str) {
+    let node = start(directory).await.unwrap();
+    let read = eventually!(node.range(&get("key")).await).await;
+    assert_eq!(read.kvs[0].value, value);
+    node.stop().await;
+}
+
+async fn assert_refused(directory: &Path, reason: &str) {
+    let before = files_below(directory);
+    let error = start(directory).await.map(drop).unwrap_err().to_string();
+    assert!(error.contains(reason), "{error}");
+    assert_eq!(files_below(directory), before);
+}
+
+fn replace_member_directory(from: &Path, to: &Path) {
+    fs::remove_dir_all(to.join("member")).unwrap();
+    copy_directory(&from.join("member"), &to.join("member"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moving_only_the_member_directory_is_refused() {
+    let machine = Machine::new().await;
+    let scratch = machine.restore("scratch");
+    let [founded, restored_before] = machine.used_directories().await;
+
+    for source in [&founded, &scratch] {
+        copy_directory(&source.join("member"), &machine.path("empty/member"));
+        assert_refused(&machine.path("empty"), "only `member/`").await;
+    }
+
+    replace_member_directory(&restored_before, &founded);
+    assert_refused(&founded, "another data directory").await;
+    for used in [founded, restored_before] {
+        replace_member_directory(&scratch, &used);
+        assert_refused(&used, "another data directory").await;
+        fs::remove_dir_all(used.join("member")).unwrap();
+        assert_serves(&used, "later").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_of_a_restored_directory_starts_unless_it_is_mixed_with_old_files() {
+    let machine = Machine::new().await;
+    let scratch = machine.restore("scratch");
+    for used in machine.used_directories().await {
+        copy_directory(&scratch, &used);
+        assert_refused(&used, "mixed").await;
+    }
+
+    let copy = machine.path("copy");
+    copy_directory(&scratch, &copy);
+    assert_serves(&copy, "saved").await;
+    assert_serves(&copy, "saved").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_in_the_member_directory_is_refused() {
+    let machine = Machine::new().await;
+    let [used, _] = machine.used_directories().await;
+    let snap = used.join("member/snap");
+    fs::copy(machine.path("backup"), &snap).unwrap();
+    assert_refused(&used, "data of etcd").await;
+
+    fs::remove_file(&snap).unwrap();
+    fs::create_dir(&snap).unwrap();
+    fs::copy(machine.path("backup"), snap.join("db")).unwrap();
+    assert_refused(&used, "data of etcd").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_volume_can_be_restored_into_but_not_the_directory_of_a_running_member() {
+    let machine = Machine::new().await;
+    fs::create_dir_all(machine.path("volume/lost+found")).unwrap();
+    let volume = machine.restore("volume");
+    assert!(volume.join("lost+found").is_dir());
+
+    let node = start(&volume).await.unwrap();
+    fs::remove_dir_all(volume.join("member")).unwrap();
+    assert!(matches!(restore(&machine.options("volume")), Err(BackupError::NotEmpty(_))));
+    node.stop().await;
+    drop(node);
+    assert_serves(&volume, "saved").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interrupted_restore_is_refused() {
+    let machine = Machine::new().await;
+    let target = machine.path("target");
+    fs::create_dir(&target).unwrap();
+    let mut interrupted = Vec::new();
+    let mut keep_copy = |_, _, _| {
+        let copy = machine.path(&interrupted.len().to_string());
+        copy_directory(&target, &copy);
+        interrupted.push(copy);
+    };
+    backup::restore(&machine.options("target"), &mut keep_copy).unwrap();
+
+    for directory in &interrupted {
+        assert_refused(directory, "has not finished").await;
+    }
+    // A restore that has written no data yet can be repeated in place.
+    assert_serves(&machine.restore("0"), "saved").await;
+}
