@@ -5,6 +5,8 @@ mod embedded;
 mod fixtures;
 mod log;
 mod lost_state;
+#[cfg(target_os = "linux")]
+mod page_cache;
 mod partitions;
 mod repairs;
 mod served;

@@ -277,10 +277,11 @@ impl File for SystemFile {
 
     #[cfg(target_os = "linux")]
     fn read_uncached_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        // Linux keeps each page that the range covers only in part, and most values are smaller than a page.
-        const PAGE: u64 = 4096;
-        let start = offset - offset % PAGE;
-        let end = (offset + buffer.len() as u64).next_multiple_of(PAGE);
+        // Linux keeps each folio that the range covers only in part. A folio is aligned to its size, which is at most
+        // this with pages of 4 KiB.
+        const FOLIO_MAX: u64 = 2 << 20;
+        let start = offset - offset % FOLIO_MAX;
+        let end = (offset + buffer.len() as u64).next_multiple_of(FOLIO_MAX);
         let length = std::num::NonZero::new(end - start);
 
         // Only advice: where the file system rejects it, the bytes come from the cache.
