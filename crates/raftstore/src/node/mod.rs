@@ -34,6 +34,7 @@ mod maintenance;
 pub(crate) mod member_file;
 mod members;
 mod peer;
+mod probe;
 mod propose;
 mod range_stream;
 mod read;
@@ -42,6 +43,7 @@ pub(crate) mod recovery;
 mod removed_member;
 mod repairs;
 mod restart;
+pub(crate) mod restore_guard;
 mod scrub;
 mod spans;
 mod start;
@@ -60,6 +62,7 @@ pub use member_file::{BootstrapState, MEMBER_COPY, MEMBER_FILE, MemberFile};
 pub use members::{PeerUrlError, parse_peer_url};
 pub use peer::{PeerAccess, PeerCall};
 pub use repairs::{Part, accept_loss, accept_loss_in};
+pub use restore_guard::RestoreFault;
 pub use start::{Options, ResourceLimits, StartError};
 pub use telemetry::{METRIC_LABELS, describe};
 pub use versions::{CLUSTER_VERSION_MAX, CLUSTER_VERSION_WITHOUT_USERS, ETCD_VERSION};
@@ -69,7 +72,6 @@ use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};
 use crate::raft::{Consensus, DiskQuota, DiskStall, Lag, Leadership, Peers, Progress, RaftTimeouts};
 use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
-use alarms::Corrupt;
 use bootstrap::Bootstrap;
 use ids::IdGenerator;
 use leases::LeaseExpiry;
@@ -129,8 +131,6 @@ struct Inner {
     started: Instant,
     /// Whether clients should use another member, because there was no leader for a long time or this one stops.
     leader_lost: watch::Sender<bool>,
-    /// Whether there is a CORRUPT alarm for any member. Then all writes are rejected.
-    corrupt: Corrupt,
     /// Reason why this member must stop, if there is one.
     fatal_error: watch::Sender<Option<FatalError>>,
     /// Whether damage was found. The fatal error follows when the repair is prepared.
@@ -416,9 +416,7 @@ impl Node {
             return;
         }
 
-        // In an idle cluster, a member that is down has all entries, too.
-        let responding = self.inner.successor(|id| self.inner.responds(id));
-        let Some(successor) = responding.or_else(|| self.inner.successor(|_| true)) else { return };
+        let Some(successor) = self.inner.running_successor().await else { return };
 
         if let Err(error) = self.move_leader(successor).await {
             tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");

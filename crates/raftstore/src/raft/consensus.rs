@@ -15,6 +15,7 @@ pub use status::{Leadership, MemberStatus, Progress};
 use super::confirmations::{Confirmations, is_quorum};
 use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
+use super::links::Links;
 use super::log_position::{LogPosition, SharedPosition};
 use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
@@ -24,6 +25,7 @@ use super::pre_votes::PreVotes;
 use super::proposal_queue::ProposalQueue;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::{Applier, entry_id};
+use super::term_nonces::TermNonces;
 use super::types::{Config, Member};
 use crate::log::{EntryId, Log, LogReader};
 use crate::store::Store;
@@ -92,12 +94,17 @@ pub struct Consensus {
     participation: Arc<Mutex<Participation>>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
+    links: Arc<Links>,
+    term_nonces: Arc<TermNonces>,
     position: SharedPosition,
     log_reader: LogReader,
     /// What a leader has shown to be wrong with the log of this member.
     log_fault: watch::Sender<Option<LogFault>>,
     proposals: Arc<ProposalQueue>,
     batcher: Arc<Batcher<PendingProposal>>,
+    /// The term in which the log is known to have no CORRUPT alarm. It is locked while proposals or an alarm are passed
+    /// to openraft, which appends them in that order.
+    term_without_alarm: Arc<tokio::sync::Mutex<Option<u64>>>,
 }
 
 impl std::fmt::Debug for Consensus {
@@ -128,16 +135,21 @@ impl Consensus {
         let config = Arc::new(config(timeouts)?);
         let confirmations = Arc::new(Confirmations::default());
         let pre_votes = Arc::new(PreVotes::default());
+        let links = Arc::new(Links::new(timeouts.election));
+        let term_nonces = TermNonces::decode(log.state().vote);
+        let term_nonces = Arc::new(term_nonces.map_err(|error| ConsensusError::Stopped(error.to_string()))?);
         let network = Network::new(
             peers,
             Arc::clone(&store),
             Arc::new(Acknowledgements::default()),
             Arc::clone(&confirmations),
             Arc::clone(&pre_votes),
+            Arc::clone(&links),
+            Arc::clone(&term_nonces),
         );
 
         let log_reader = log.reader();
-        let log_store = LogStore::new(log, store.applied());
+        let log_store = LogStore::new(id, log, store.applied(), Arc::clone(&term_nonces));
         let log_store = log_store.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
         let position = log_store.position();
         let raft = Raft::new(id, config, network, log_store, applier).await;
@@ -158,11 +170,14 @@ impl Consensus {
             participation: Arc::default(),
             confirmations,
             pre_votes,
+            links,
+            term_nonces,
             position,
             log_reader,
             log_fault: watch::Sender::new(None),
             proposals: ProposalQueue::new(),
             batcher: Arc::new(Batcher::lingering()),
+            term_without_alarm: Arc::default(),
         })
     }
 
@@ -252,6 +267,12 @@ impl Consensus {
         Err(ConsensusError::Stopped("its committed entries differ from those of the leader".to_owned()))
     }
 
+    /// The random number that the leader of `term` has drawn, or 0 if it is unknown. A follower knows it only after it
+    /// has compared its terms with those of that leader.
+    pub(crate) fn term_nonce(&self, term: u64) -> u32 {
+        self.term_nonces.of(term).unwrap_or_default()
+    }
+
     /// Returns the read index, confirmed by a quorum: a read that has applied it sees all writes acknowledged before
     /// this call (Raft dissertation, section 6.4).
     ///
@@ -306,10 +327,20 @@ impl Consensus {
         self.inspect(|state| state.vote_ref().leader_id.term).await
     }
 
+    /// Which members this one reaches.
+    pub(crate) fn links(&self) -> &Links {
+        &self.links
+    }
+
     fn is_quorum_with(&self, follower: u64) -> bool {
+        self.is_quorum(|voter| voter == self.id || voter == follower)
+    }
+
+    /// Whether the voters that `counts` selects are a quorum.
+    pub(crate) fn is_quorum(&self, counts: impl Fn(u64) -> bool) -> bool {
         let metrics = self.metrics.borrow_watched();
         let configs = metrics.membership_config.membership().get_joint_config();
-        is_quorum(configs, |voter| voter == self.id || voter == follower)
+        is_quorum(configs, counts)
     }
 
     /// The read index is an entry of the leader's term.

@@ -14,6 +14,7 @@ mod consensus;
 mod disk_quota;
 mod initial_state;
 mod leader_contact;
+mod links;
 mod lockstep_stream;
 mod log_position;
 mod log_reversion;
@@ -27,6 +28,7 @@ mod salvage;
 mod snapshot_receiver;
 mod snapshot_sender;
 mod state_machine;
+mod term_nonces;
 mod types;
 
 pub(crate) use codec::{read_member, wire_member};

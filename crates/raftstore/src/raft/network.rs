@@ -2,12 +2,14 @@
 
 use super::confirmations::Confirmations;
 use super::initial_state::members;
+use super::links::Links;
 use super::lockstep_stream::{LockstepStream, lockstep_requests};
 use super::log_reversion::{Acknowledged, Acknowledgements, Conflict};
 use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfer, wire_vote_request};
 use super::peers::{Peer, PeerError, Peers, Rejection};
 use super::pre_votes::PreVotes;
 use super::snapshot_sender::send_snapshot;
+use super::term_nonces::TermNonces;
 use super::types::{Config, Member, Snapshot, SnapshotData, Vote};
 use crate::executor;
 use crate::snapshots::SnapshotFile;
@@ -42,6 +44,8 @@ pub(super) struct Network {
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
+    links: Arc<Links>,
+    term_nonces: Arc<TermNonces>,
 }
 
 /// Connection to one member. openraft keeps it as long as this member leads, so it has to follow changes of the
@@ -56,6 +60,8 @@ pub(super) struct Connection {
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
+    links: Arc<Links>,
+    term_nonces: Arc<TermNonces>,
     /// Whether openraft sends only heartbeats on it, one after the other.
     is_for_heartbeats: bool,
     /// The stream of the last successful heartbeat, with the URLs for which it was opened.
@@ -70,8 +76,10 @@ impl Network {
         acknowledgements: Arc<Acknowledgements>,
         confirmations: Arc<Confirmations>,
         pre_votes: Arc<PreVotes>,
+        links: Arc<Links>,
+        term_nonces: Arc<TermNonces>,
     ) -> Network {
-        Network { peers, store, acknowledgements, confirmations, pre_votes }
+        Network { peers, store, acknowledgements, confirmations, pre_votes, links, term_nonces }
     }
 }
 
@@ -87,6 +95,8 @@ impl RaftNetworkFactory<Config> for Network {
             acknowledgements: Arc::clone(&self.acknowledgements),
             confirmations: Arc::clone(&self.confirmations),
             pre_votes: Arc::clone(&self.pre_votes),
+            links: Arc::clone(&self.links),
+            term_nonces: Arc::clone(&self.term_nonces),
             is_for_heartbeats: false,
             heartbeats: None,
         }
@@ -135,9 +145,11 @@ impl RaftNetworkV2<Config> for Connection {
 
             let sent = Arc::new(AtomicU64::new(0));
             let counter = Arc::clone(&sent);
+            let mut unsent_nonces = self.term_nonces.all();
             let requests = stream::once(std::future::ready(first)).chain(input).map(move |request| {
                 counter.fetch_add(1, Ordering::Relaxed);
-                wire_append(&request, required)
+                let term_nonces = std::mem::take(&mut unsent_nonces);
+                AppendRequest { term_nonces, ..wire_append(&request, required) }
             });
 
             let peer = self.peers.peer(self.target, &member);
@@ -259,12 +271,14 @@ impl Connection {
             Some((urls, stream)) if urls == member.peer_urls => stream.send(request).await,
             _ => {
                 let peer = self.peers.peer(self.target, &member);
-                let (sender, requests) = lockstep_requests(request);
+                let first = AppendRequest { term_nonces: self.term_nonces.all(), ..request };
+                let (sender, requests) = lockstep_requests(first);
                 let responses = peer.append(requests).await.map_err(rpc_error)?;
                 LockstepStream::open(sender, responses).await
             }
         };
         let (response, stream) = sent.map_err(rpc_error)?;
+        self.links.note_heartbeat(self.target, response.cannot_reach_leader);
 
         let result = follower.read(response)?;
         // A conflict in the log also shows that the follower accepts this term.
@@ -280,7 +294,9 @@ impl Connection {
     }
 
     async fn request_vote(&self, request: VoteRequest<Config>, pre_vote: bool) -> Rpc<VoteResponse<Config>> {
-        let response = self.peer().vote(wire_vote_request(&request, pre_vote)).await.map_err(rpc_error)?;
+        let mut request = wire_vote_request(&request, pre_vote);
+        request.term_nonces = self.term_nonces.all();
+        let response = self.peer().vote(request).await.map_err(rpc_error)?;
         read_voted(response).map_err(invalid_message)
     }
 }
@@ -458,6 +474,8 @@ mod tests {
             Arc::new(store),
             Arc::default(),
             Arc::default(),
+            Arc::default(),
+            Arc::new(Links::new(RESPONSE_TIMEOUT)),
             Arc::default(),
         );
         let mut connection = network.new_client(3, &Member::default()).await;

@@ -1,6 +1,7 @@
 //! Runs the common storage test suite over etcd's API, on one member and on three that communicate over gRPC, and tests
 //! clusters.
 
+mod alarms;
 mod auth;
 mod backups;
 mod bootstrap;
@@ -18,7 +19,10 @@ mod pki;
 mod range_streams;
 mod reconfigure;
 mod requests;
+mod restore_recipes;
+mod reused_terms;
 mod snapshots;
+mod starting;
 mod tls;
 mod versions;
 mod watch_streams;
