@@ -1,6 +1,6 @@
 //! Wall clock times of the archive, and how people type and read them.
 
-use chrono::{DateTime, Local, MappedLocalTime, NaiveDateTime, NaiveTime, TimeZone};
+use chrono::{DateTime, FixedOffset, Local, MappedLocalTime, NaiveDate, NaiveDateTime, NaiveTime, TimeZone};
 use pintle_sources::Sources;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -23,7 +23,6 @@ pub enum TimeError {
 
 /// Forms of a date and time, after a `T` between them has become a space.
 const DATE_TIMES: [&str; 2] = ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%d %H:%M"];
-const TIMES: [&str; 2] = ["%H:%M:%S%.f", "%H:%M"];
 /// Forms that `date` prints in common locales, after the name of the zone has become an offset.
 const DATE_OUTPUTS: [&str; 5] = [
     "%a %b %e %H:%M:%S %#z %Y",
@@ -68,8 +67,8 @@ impl Timestamp {
         Timestamp(millis(duration))
     }
 
-    /// Parses RFC 3339, a local date and time, a local time of today, the output of `date` or of Go, Unix seconds,
-    /// or a duration followed by `ago`.
+    /// Parses RFC 3339, a local date and time, a time of day, the output of `date` or of Go, Unix seconds,
+    /// or a duration followed by `ago`. A time of day means the most recent one, and is local unless it has an offset.
     ///
     /// # Errors
     /// [`TimeError`].
@@ -117,23 +116,51 @@ fn parse_in(text: &str, zone: &impl TimeZone, now: Timestamp) -> Result<Timestam
         return Err(TimeError::Syntax);
     }
 
-    let text = normalized(text);
-    let with_offset = DATE_TIMES.map(|form| format!("{form} %#z"));
-    for form in with_offset.iter().map(String::as_str).chain(DATE_OUTPUTS) {
-        if let Ok(time) = DateTime::parse_from_str(&text, form) {
-            return Ok(Timestamp(time.timestamp_millis()));
-        }
+    // With any date before it, a time of day has one of the usual forms.
+    let on_any_day = normalized(&format!("2000-01-01 {text}"));
+    if let Some(time) = parse_with_offset(&on_any_day) {
+        return most_recent(time.time(), time.offset(), now).ok_or(TimeError::Syntax);
+    }
+    if let Some(local) = parse_local(&on_any_day) {
+        return most_recent(local.time(), zone, now).ok_or(TimeError::Syntax);
     }
 
-    let today = zone.timestamp_millis_opt(now.0).single().ok_or(TimeError::Syntax)?.date_naive();
-    let with_date = DATE_TIMES.iter().find_map(|form| NaiveDateTime::parse_from_str(&text, form).ok());
-    let of_today = TIMES.iter().find_map(|form| NaiveTime::parse_from_str(&text, form).ok());
-    let local = with_date.or(of_today.map(|time| today.and_time(time))).ok_or(TimeError::Syntax)?;
+    let text = normalized(text);
+    if let Some(time) = parse_with_offset(&text) {
+        return Ok(Timestamp(time.timestamp_millis()));
+    }
 
+    let local = parse_local(&text).ok_or(TimeError::Syntax)?;
     match zone.from_local_datetime(&local) {
         MappedLocalTime::Single(time) => Ok(Timestamp(time.timestamp_millis())),
         MappedLocalTime::Ambiguous(..) | MappedLocalTime::None => Err(TimeError::NotUnique),
     }
+}
+
+fn parse_with_offset(text: &str) -> Option<DateTime<FixedOffset>> {
+    let with_offset = DATE_TIMES.map(|form| format!("{form} %#z"));
+    let mut forms = with_offset.iter().map(String::as_str).chain(DATE_OUTPUTS);
+    forms.find_map(|form| DateTime::parse_from_str(text, form).ok())
+}
+
+fn parse_local(text: &str) -> Option<NaiveDateTime> {
+    DATE_TIMES.iter().find_map(|form| NaiveDateTime::parse_from_str(text, form).ok())
+}
+
+/// The last moment up to `now` at which the clocks of `zone` showed `time`. `None` if `now` is outside of the calendar.
+fn most_recent(time: NaiveTime, zone: &impl TimeZone, now: Timestamp) -> Option<Timestamp> {
+    let today = zone.timestamp_millis_opt(now.0).single()?.date_naive();
+    // Daylight saving time may have skipped the time yesterday.
+    let days = std::iter::successors(Some(today), NaiveDate::pred_opt).take(3);
+
+    days.map(|day| zone.from_local_datetime(&day.and_time(time)))
+        .flat_map(|moments| [moments.clone().earliest(), moments.latest()])
+        .flatten()
+        // For the very second of a change, chrono also returns the time with the offset that has just ended.
+        .filter(|moment| moment.with_timezone(zone).time() == time)
+        .map(|moment| Timestamp(moment.timestamp_millis()))
+        .filter(|moment| *moment <= now)
+        .max()
 }
 
 /// The text in upper case, with a space in place of the `T` after a date, and with one offset for its zone.
@@ -199,7 +226,6 @@ fn parse_age(text: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use chrono::FixedOffset;
 
     /// 2026-12-28T03:00:00Z
     const THREE: i64 = 1_798_426_800_000;
@@ -245,6 +271,31 @@ mod tests {
             "8812",
             "1000000123",
         ] {
+            assert_eq!(parse_in(text, &zone, now), Err(TimeError::Syntax), "{text}");
+        }
+    }
+
+    #[test]
+    fn time_without_a_date_is_the_most_recent_one() {
+        let zone = FixedOffset::east_opt(3600).unwrap();
+        let exact = |text| Timestamp(DateTime::parse_from_rfc3339(text).unwrap().timestamp_millis());
+        let now = exact("2027-01-01T00:10:00+01:00");
+
+        for (text, expected) in [
+            ("00:00", "2027-01-01T00:00:00+01:00"),
+            ("00:10", "2027-01-01T00:10:00+01:00"),
+            ("23:50", "2026-12-31T23:50:00+01:00"),
+            ("3:00", "2026-12-31T03:00:00+01:00"),
+            ("00:10:00.001", "2026-12-31T00:10:00.001+01:00"),
+            ("23:05Z", "2026-12-31T23:05:00Z"),
+            ("23:50:00 UTC", "2026-12-30T23:50:00Z"),
+            ("00:05 CET", "2027-01-01T00:05:00+01:00"),
+            ("12:50 +13:45", "2027-01-01T12:50:00+13:45"),
+            ("19:00-05:00", "2026-12-30T19:00:00-05:00"),
+        ] {
+            assert_eq!(parse_in(text, &zone, now), Ok(exact(expected)), "{text}");
+        }
+        for text in ["24:00", "23", "23:50 CST", "23:50 +25:00"] {
             assert_eq!(parse_in(text, &zone, now), Err(TimeError::Syntax), "{text}");
         }
     }

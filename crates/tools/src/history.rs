@@ -30,6 +30,7 @@ Examples:
 
 Without an object, it lists the changes in the namespace, except those of Leases
 and Events. `pintle undelete` and `pintle revert` undo them.
+A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
 /// Most namespaces that the summary names for one user.

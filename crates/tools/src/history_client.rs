@@ -56,7 +56,7 @@ pub(crate) struct SourceArgs {
 pub(crate) enum InvalidTime {
     #[error("{0}, or a revision such as revision=8812")]
     Unreadable(#[from] TimeError),
-    #[error("{0} is in the future; add the date, or use a duration such as 2h")]
+    #[error("{0} is in the future; check the date and the time zone, or use a duration such as 2h")]
     Future(Timestamp),
 }
 
@@ -299,7 +299,7 @@ pub(crate) fn parse_when(text: &str) -> Result<When, InvalidTime> {
     let as_age = |error: TimeError| Timestamp::parse(&format!("{text} ago")).map_err(|_| error);
     let time = Timestamp::parse(text).or_else(as_age)?;
 
-    // Somebody who types 23:00 after midnight must not be told that nothing has changed.
+    // Somebody who mistypes the date must not be told that nothing has changed.
     if time > Timestamp::now() { Err(InvalidTime::Future(time)) } else { Ok(When::Time(time)) }
 }
 

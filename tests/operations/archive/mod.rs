@@ -5,6 +5,7 @@ mod history;
 mod operators;
 mod released;
 mod restores;
+mod times;
 
 use crate::support::{all_keys, json_output};
 use pintle_storage::KeyValue;

@@ -25,6 +25,7 @@ Examples:
 Without --apply, it only prints a plan. It overwrites nobody's object, so it is
 safe to run again. It succeeds only if it has read all objects back and found
 them as they were. It does not bring back the data of volumes.
+A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
 /// Arguments of `pintle undelete`.

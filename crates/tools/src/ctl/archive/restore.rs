@@ -24,7 +24,7 @@ pub(in crate::ctl) struct FromArchiveArgs {
     /// Directory or s3:// URL of an archive, in place of FILE; restores its last revision by default
     #[arg(long, value_name = "URL", conflicts_with = "file", help_heading = HEADING)]
     pub(in crate::ctl) from: Option<String>,
-    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00' or 03:00, or '10m ago'
+    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, or '10m ago'
     #[arg(long, value_name = "TIME", conflicts_with = "file", help_heading = HEADING)]
     #[arg(value_parser = Timestamp::parse)]
     to_time: Option<Timestamp>,

@@ -38,7 +38,7 @@ pub(in crate::ctl) struct RestoreArgs {
     /// Directory or s3:// URL of the archive
     #[arg(long, value_name = "URL", env = "PINTLE_ARCHIVE", hide_env_values = true)]
     from: String,
-    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00' or 03:00, or '10m ago'
+    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, or '10m ago'
     #[arg(long, value_name = "TIME", value_parser = Timestamp::parse, required_unless_present = "to_revision")]
     to_time: Option<Timestamp>,
     /// Revision to restore

@@ -28,6 +28,7 @@ Examples:
 Without --apply, it only prints a plan. It never overwrites a later change by
 somebody else, and it deletes nothing without --delete-created. It succeeds only
 if it has read all objects back and found them as they were.
+A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
 /// Arguments of `pintle revert`.
@@ -68,12 +69,14 @@ pub struct RevertArgs {
 /// Prints the plan, or undoes the changes and prints what became of each object.
 ///
 /// # Errors
-/// If history can't be read, or with `--apply` if an object is not as it was.
+/// If `--until` is before `--since`, if history can't be read, or with `--apply` if an object is not as it was.
 pub fn run(args: &RevertArgs) -> Result<(), Failure> {
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }
 
 async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
+    check_period(args.since, args.until)?;
+
     let mut notes = Notes::default();
     let client = HistoryClient::connect(&args.source, Needs::Cluster, &mut notes).await?;
     let scope = Scope::of(&client, args)?;
@@ -83,14 +86,27 @@ async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
     let roles = selection.roles(&changes, &mut notes)?;
     let steps = steps::make(&changes, &roles, &scope, args)?;
 
+    let until = args.until.map(|until| format!(" until {until}")).unwrap_or_default();
     let work = Work {
-        heading: format!("The changes since {}:", args.since),
+        heading: format!("The changes since {}{until}:", args.since),
         unreadable: unreadable(&changes, &roles, &steps),
         objection: selection.objection(&changes, &roles),
         steps,
         notes,
     };
     super::run(&client, &args.undo, work).await
+}
+
+/// Rejects a period that ends before it starts, which would look as if nothing had changed. At 03:05, that is so for
+/// `--since 03:00 --until 03:10`.
+fn check_period(since: When, until: Option<When>) -> Result<(), Failure> {
+    match (since, until) {
+        (When::Time(since), Some(When::Time(until))) if until < since => Err(Failure::with_help(
+            format!("--until {until} is before --since {since}"),
+            "a time without a date means the most recent one; add the dates, or leave out --until",
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Name of the user who runs the command. Without it, the changes of an earlier run count as somebody else's.
