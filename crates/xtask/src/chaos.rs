@@ -15,7 +15,7 @@ const SHORT_MODES: [&[&str]; 4] =
     [&["--apiservers=2"], &["--apiservers=2"], &["--apiservers=2", "--encryption"], &["--embedded"]];
 
 /// The last releases by their commits, each with its cluster version. Only an upgrade from the first raises the version.
-const EARLIER_RELEASES: [(&str, &str); 2] = [("f0955a3", "2"), ("77a1644", "3")];
+const EARLIER_RELEASES: [(&str, &str); 3] = [("f0955a3", "2"), ("77a1644", "3"), ("df989f4", "3")];
 
 /// Runs the programs that are built, for a few faults.
 pub(crate) fn run_briefly() -> Outcome {

@@ -24,9 +24,18 @@ async fn rolling_upgrade_interrupts_no_request() {
 /// no request fails while API servers are replaced.
 #[tokio::test]
 async fn cluster_is_upgraded_under_load() {
+    upgrade_under_load(run::FIRST_RELEASE).await;
+}
+
+#[tokio::test]
+async fn last_release_is_upgraded_under_load() {
+    upgrade_under_load("df989f4").await;
+}
+
+async fn upgrade_under_load(release: &'static str) {
     let directory = Directory::new();
-    let Some(program) = released("82dc5ff", &directory) else { return };
-    run(&Faults { losses: [Stopped; 3], compacts: false, upgrades_from: Some(program) }).await;
+    let Some(program) = released(release, &directory) else { return };
+    run(&Faults { losses: [Stopped; 3], compacts: false, upgrades_from: Some((release, program)) }).await;
 }
 
 /// API servers are killed and stopped during compactions: clients resume on another one, or get 410.

@@ -59,9 +59,12 @@ pub(super) struct Faults {
     /// How each API server ends.
     pub(super) losses: [Loss; APISERVERS],
     pub(super) compacts: bool,
-    /// Program of an earlier release, which three storage members and all API servers run at first.
-    pub(super) upgrades_from: Option<PathBuf>,
+    /// Commit and program of an earlier release, which three storage members and all API servers run at first.
+    pub(super) upgrades_from: Option<(&'static str, PathBuf)>,
 }
+
+/// Its API servers have known faults, which the checks allow for.
+pub(super) const FIRST_RELEASE: &str = "82dc5ff";
 
 /// Runs the workload and checks its recording. Returns the servers, which still run.
 pub(super) async fn run(faults: &Faults) -> Fleet {
@@ -74,13 +77,14 @@ pub(super) async fn run(faults: &Faults) -> Fleet {
     let batch = requests as usize / (1 + 2 * APISERVERS);
 
     let mut fleet = match &faults.upgrades_from {
-        Some(program) => Fleet::start(program, 3).await,
+        Some((_, program)) => Fleet::start(program, 3).await,
         None => Fleet::start(pintle(), 1).await,
     };
     let connection = Arc::new(BalancedConnection::new(fleet.balancer.address(), fleet.certificate()));
+    let has_first_release = matches!(faults.upgrades_from, Some((FIRST_RELEASE, _)));
     // While their cache lags behind storage, API servers of the first release return the first page as the
     // whole list.
-    connection.has_pages.store(faults.upgrades_from.is_none(), Ordering::SeqCst);
+    connection.has_pages.store(!has_first_release, Ordering::SeqCst);
     let mut workload = Workload::start(vec![connection.clone()], options(seed));
     connection.allow(batch).await;
 
@@ -118,7 +122,7 @@ pub(super) async fn run(faults: &Faults) -> Fleet {
 
     let mut violations = check_against_storage(&recording, &stored);
     // API servers of the first release repeat a delete whose outcome is unknown, and then don't find the object.
-    if faults.upgrades_from.is_none() {
+    if !has_first_release {
         violations.extend(check(&recording));
     }
     assert_no_violations(&recording, &violations);

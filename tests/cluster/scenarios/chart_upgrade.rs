@@ -14,7 +14,7 @@ pub(super) struct Earlier {
     version: &'static str,
 }
 
-pub(super) const LAST_RELEASE: Earlier = Earlier { commit: "77a1644", version: "0.2.0" };
+pub(super) const LAST_RELEASE: Earlier = Earlier { commit: "df989f4", version: "0.3.0" };
 /// Its upgrade also raises the cluster version.
 pub(super) const FIRST_VERSION: Earlier = Earlier { commit: "f0955a3", version: "0.1.0" };
 

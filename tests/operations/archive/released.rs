@@ -1,4 +1,4 @@
-//! The archive that release 0.2.0 has written can be restored and continued. `../releases/data/README.md` describes it.
+//! The archives of releases 0.2.0 and 0.3.0 can be restored and continued. `../releases/data/README.md` describes them.
 
 use super::Archive;
 use crate::releases::formats::{self, KEYS};
@@ -7,17 +7,23 @@ use pintle_storage::Storage;
 use pintle_tests::Directory;
 use pintle_tests::member::Plan;
 
-const RELEASE: &str = "77a1644";
+const RELEASES: [&str; 2] = ["77a1644", "df989f4"];
 
-fn unpack_archive(directory: &Directory) -> Archive {
-    formats::unpack(RELEASE, "archive.tar.gz", directory);
+fn unpack_archive(release: &str, directory: &Directory) -> Archive {
+    formats::unpack(release, "archive.tar.gz", directory);
     Archive::in_directory(directory)
 }
 
 #[tokio::test]
 async fn earlier_moment_is_restored() {
+    for release in RELEASES {
+        assert_earlier_moment_is_restored(release).await;
+    }
+}
+
+async fn assert_earlier_moment_is_restored(release: &str) {
     let directory = Directory::new();
-    let archive = unpack_archive(&directory);
+    let archive = unpack_archive(release, &directory);
 
     let mut restored = archive.restored_keys(&["--to-revision=37"]).await;
 
@@ -30,9 +36,15 @@ async fn earlier_moment_is_restored() {
 /// After an upgrade, the archive has neither a gap nor a new timeline.
 #[tokio::test]
 async fn archiver_continues_it() {
+    for release in RELEASES {
+        assert_archiver_continues_it(release).await;
+    }
+}
+
+async fn assert_archiver_continues_it(release: &str) {
     let directory = Directory::new();
-    let archive = unpack_archive(&directory);
-    let data = formats::unpack_member(RELEASE, &directory);
+    let archive = unpack_archive(release, &directory);
+    let data = formats::unpack_member(release, &directory);
     let plan = Plan::new(1, "formats");
     let _member = plan.start_with(0, &data, &[]);
     plan.healthy().await;

@@ -8,13 +8,13 @@ use pintle_tests::member::Plan;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Directories in `formats/`, by the program that wrote them: the first build with version 3, and release 0.2.0.
-const WRITERS: [&str; 2] = ["3", "77a1644"];
+/// Directories in `formats/`, by the program that wrote them: the first build with version 3, 0.2.0 and 0.3.0.
+const WRITERS: [&str; 3] = ["3", "77a1644", "df989f4"];
 
 /// The first 30 are in the snapshot, and the others in the log.
 pub(crate) const KEYS: usize = 40;
 
-fn fixture(writer: &str, name: &str) -> PathBuf {
+pub(super) fn fixture(writer: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("operations/releases/formats").join(writer).join(name)
 }
 

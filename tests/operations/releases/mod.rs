@@ -5,6 +5,7 @@ mod commands;
 mod data_directories;
 mod expressions;
 pub(crate) mod formats;
+mod tenants;
 
 use flate2::read::GzDecoder;
 use pintle_tests::Directory;
@@ -28,7 +29,7 @@ fn releases() -> Vec<String> {
     let directories = entries.filter(|entry| entry.path().is_dir());
     let mut releases: Vec<_> = directories.map(|entry| entry.file_name().into_string().unwrap()).collect();
 
-    assert!(releases.len() >= 4, "only {releases:?}");
+    assert!(releases.len() >= 5, "only {releases:?}");
     releases.sort();
     releases
 }

@@ -143,8 +143,18 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
 /// Release 0.2.0 has cluster version 3. Each of the two programs reads the compressed files and log entries of the other.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_of_version_3_are_upgraded_and_downgraded() {
+    upgrade_and_downgrade_at_version_3("77a1644").await;
+}
+
+/// Without users, release 0.3.0 has cluster version 3 too. `../releases/tenants.rs` has its upgrade with users.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_of_release_0_3_0_are_upgraded_and_downgraded() {
+    upgrade_and_downgrade_at_version_3("df989f4").await;
+}
+
+async fn upgrade_and_downgrade_at_version_3(release: &str) {
     let directory = Directory::new();
-    let Some(old) = released("77a1644", &directory) else { return };
+    let Some(old) = released(release, &directory) else { return };
     let plan = Plan::new(3, "version-3");
     let cluster = plan.initial_cluster();
     let flags = ["--initial-cluster", &cluster, "--max-cluster-version=3"];
