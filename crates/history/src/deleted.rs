@@ -90,7 +90,10 @@ async fn add_root(
     report: &mut DeletedReport,
 ) -> Result<(), Status> {
     let Some((revision, record)) = found.filter(|(_, record)| record.revision >= first_visible) else {
-        let when = if request.when("at")?.is_some() { "at that time" } else { "from before a deletion" };
+        let when = match request.when("at")? {
+            Some(when) => format!("at {when}"),
+            None => "from before a deletion".to_owned(),
+        };
         let mut sentences = vec![format!("history has no version of {} {when}.", root.title())];
         sentences.extend(source.coverage.notes(first_visible, u64::MAX));
         sentences.extend(request.objects.note_if_unknown(root));
