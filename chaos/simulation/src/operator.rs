@@ -163,7 +163,8 @@ impl Operator {
         let outcome = self.call(move |node| async move { node.remove_member(id).await }).await;
         self.net.note(format_args!("the operator removes {:?}: {outcome:?}", member.member.peer_urls));
 
-        if self.members().await.iter().all(|remaining| remaining.id != id) {
+        if self.members().await.iter().all(|remaining| remaining.member.peer_urls != member.member.peer_urls)
+        {
             self.pending.lock().machines.extend(machine(member).map(MachineChange::Retire));
         }
     }

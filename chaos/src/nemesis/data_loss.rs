@@ -49,7 +49,7 @@ impl Nemesis {
             self.expect_first_member_to_stop(cluster, index).await?;
         }
 
-        if !restart(cluster, index).await?.contains("this member has lost its vote") {
+        if !restart(cluster, index).await?.contains("has rejoined with the new ID") {
             self.add_violation(format!("m{index} did not notice that its data directory is empty"));
         }
         self.note("repaired");

@@ -189,6 +189,10 @@ impl Storage for EncryptedStorage {
         self.inner.revision()
     }
 
+    fn write_refusal(&self) -> Option<String> {
+        self.inner.write_refusal()
+    }
+
     fn revision_now(&self) -> Option<Revision> {
         self.inner.revision_now()
     }

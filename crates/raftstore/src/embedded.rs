@@ -159,6 +159,10 @@ impl Storage for Embedded {
         Some(Revision::new(self.node.revision()))
     }
 
+    fn write_refusal(&self) -> Option<String> {
+        self.node.recovery_status()
+    }
+
     fn auth(&self) -> StorageFuture<'_, AuthReport> {
         Box::pin(async move {
             self.node.linearize().await.map_err(storage_error)?;

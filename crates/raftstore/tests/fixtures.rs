@@ -36,6 +36,7 @@ pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> O
         limits: pintle_storage::Limits::default(),
         resource_limits: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
         is_disposable: false,
+        replaces_lost_member: true,
         since_epoch: || Duration::from_secs(1_000_000_000),
     }
 }

@@ -154,6 +154,9 @@ async fn a_single_member_refuses_to_start_until_its_loss_is_accepted() {
     assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
     assert_eq!(count_keys(cluster.node(0), get("precious")).await, 0);
 
+    let names = cluster.disks[0].log.list().unwrap();
+    assert!(names.iter().any(|name| name.ends_with(".log.kept")), "the damaged log is gone: {names:?}");
+
     // The acceptance does not cover a second loss.
     cluster.node(0).put(put("precious", PRECIOUS)).await.unwrap();
     cluster.kill(0).await;

@@ -331,6 +331,10 @@ impl Storage for Switchable {
         Box::pin(async move { self.current().members().await })
     }
 
+    fn write_refusal(&self) -> Option<String> {
+        self.current().write_refusal()
+    }
+
     fn reports_progress(&self) -> bool {
         self.current().reports_progress()
     }

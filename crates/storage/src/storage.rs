@@ -83,6 +83,12 @@ pub trait Storage: Send + Sync + 'static {
         None
     }
 
+    /// Why storage in this process rejects all writes although it still serves reads. `None` if it accepts writes, and
+    /// for storage in another process, which has health checks of its own.
+    fn write_refusal(&self) -> Option<String> {
+        None
+    }
+
     /// Compacts the history below `revision`. Returns the current revision.
     ///
     /// # Errors

@@ -41,6 +41,7 @@ impl Args {
 enum Run {
     Tests,
     Install,
+    Model,
     Simulation,
     Chaos,
     Soak,
@@ -67,11 +68,15 @@ pub(crate) fn run(args: &Args) -> Outcome {
             let advice = "run the printed command; dependencies may need an exact version";
             stages.run("install", advice, || install::run(&install::Args::default()))
         }
+        Run::Model => stages.run("model", "follow the printed steps in `decide`", || {
+            program::run(&mut cargo(&["model-check", "--mishaps=2", "--terms=3", "--removals=1"]))
+        }),
         Run::Simulation => {
             stages.run("simulation", "run the printed command, which replays the seed", || {
                 let simulate = || cargo(&["simulate", "--minutes", &minutes, "--threads", &threads]);
 
                 program::run(&mut simulate())?;
+                program::run(simulate().arg("--mishaps"))?;
                 program::run(simulate().args(["--api-servers", "2"]))
             })
         }

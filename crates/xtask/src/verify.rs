@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! format > features > lint and build > catalog > wire > tests > second tier
-//!        > simulate > chaos > soak > benchmarks > instructions               stops at the first failure
+//!        > model > simulate > chaos > soak > benchmarks > instructions       stops at the first failure
 //! ```
 
 use crate::Outcome;
@@ -50,6 +50,10 @@ fn verify(stages: &mut Stages) -> Outcome {
     stages.run("tests", advice, || program::run(linting(&mut cargo(&["tests"]))))?;
     stages.run("second tier", advice, || program::run(linting(&mut cargo(&["tests", "--second-tier"]))))?;
 
+    stages.run("model", "follow the printed steps in `decide`", || {
+        program::run(&mut Command::new(program::built("pintle-model")?))
+    })?;
+
     // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
         let simulation = program::built("pintle-simulation")?;
@@ -66,6 +70,9 @@ fn verify(stages: &mut Stages) -> Outcome {
             "--threads",
             "2",
         ]))?;
+        // Each mishap in each size of cluster.
+        let mishaps = ["--mishaps", "--seed", "0", "--seeds", "45", "--minutes", "60", "--threads", "2"];
+        program::run(Command::new(&simulation).args(mishaps))?;
         let with_apiservers = ["--api-servers", "2", "--fault-seconds", "4"];
         program::run(Command::new(&simulation).args(short).args(with_apiservers))
     })?;

@@ -2,6 +2,8 @@
 
 use super::{config_map, resource_version};
 use crate::support::{CONFIG_MAPS, run, start_apiserver};
+use pintle_testkit::eventually;
+use pintle_tests::member::ctl;
 use pintle_tests::{Apiserver, Directory, pintle};
 
 #[tokio::test]
@@ -114,4 +116,34 @@ async fn embedded_storage_rejects_member_add() {
 
     assert_eq!(owner.post(CONFIG_MAPS, config_map("one")).await.status, 201);
     owner.stop().await;
+}
+
+#[cfg(unix)]
+#[tokio::test]
+async fn server_whose_directory_is_deleted_is_unready_and_gives_a_backup() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let backup = directory.path().join("backup");
+    let flag = format!("--embedded-storage={}", data.display());
+    let server = start_apiserver(&[&flag]).await;
+    assert_eq!(server.post(CONFIG_MAPS, config_map("one")).await.status, 201);
+
+    // The directory is moved first, so that the server can't add to it during the deletion.
+    std::fs::rename(&data, data.with_file_name("trash")).unwrap();
+    std::fs::remove_dir_all(data.with_file_name("trash")).unwrap();
+    server.until("/readyz", 500).await;
+    assert_ne!(server.post(CONFIG_MAPS, config_map("two")).await.status, 201);
+    assert_eq!(server.get(&format!("{CONFIG_MAPS}/one")).await.status, 200);
+    assert_eq!(server.get("/livez").await.status, 200, "a kubelet must not restart the server");
+
+    let socket = || Some(server.log().split_once("--endpoints ")?.1.split_once(' ')?.0.to_owned());
+    let socket = eventually!(socket()).await;
+    ctl(&["--endpoints", &socket, "snapshot", "save", backup.to_str().unwrap()]).await.assert_success();
+    server.stop().await;
+
+    ctl(&["snapshot", "restore", backup.to_str().unwrap(), "--data-dir", data.to_str().unwrap()])
+        .await
+        .assert_success();
+    let restored = start_apiserver(&[&flag]).await;
+    assert_eq!(restored.get(&format!("{CONFIG_MAPS}/one")).await.status, 200);
 }

@@ -114,7 +114,7 @@ async fn emptied_members_do_not_bootstrap_a_new_cluster() {
 
     cluster.start(&MEMBERS);
     for name in &MEMBERS[..2] {
-        let logs_reason = || cluster.running[*name].log().contains("must hear from all other voters");
+        let logs_reason = || cluster.running[*name].log().contains("waits for a majority of the voters");
         eventually!(logs_reason(), "{name} does not log why it can't start").await;
     }
 

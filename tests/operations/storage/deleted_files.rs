@@ -6,7 +6,7 @@ use pintle_storage::Storage;
 use pintle_testkit::eventually;
 use pintle_testkit::random::Rng;
 use pintle_tests::Directory;
-use pintle_tests::member::Plan;
+use pintle_tests::member::{Plan, ctl};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -43,11 +43,12 @@ async fn sole_member_repairs_a_deleted_log() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sole_member_writes_deleted_data_again_from_its_open_files() {
-    let cases: [&[&str]; 4] = [
+    let cases: [&[&str]; 5] = [
         &["state"],
         &["snapshots", "state"],
         &["state", "log"],
-        &["snapshots", "state", "member.json", "member.copy", "log.end", "log"],
+        &["snapshots", "state", "log"],
+        &["member.json", "member.copy"],
     ];
     join_all(cases.map(|names| assert_repair(1, names, Activity::Writes))).await;
 }
@@ -59,7 +60,7 @@ async fn sole_member_with_an_emptied_directory_rejects_writes_and_can_be_backed_
 
 /// The learner has never started, as after a failed `kubeadm join`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sole_voter_writes_its_data_back_on_request() {
+async fn sole_voter_goes_on_when_its_directory_is_moved_back() {
     let directory = Directory::new();
     let data = directory.path().join("data");
     let plan = Plan::new(1, "back");
@@ -71,19 +72,18 @@ async fn sole_voter_writes_its_data_back_on_request() {
         .await
         .assert_success();
 
-    let asks_for_file = || {
-        assert!(!member.has_ended() && !member.log().contains("restarting"));
-        member.log().contains("write-back")
-    };
-    let acknowledged = delete_and_act(&plan, &data, EVERYTHING, Activity::Writes, asks_for_file).await;
+    plan.ctl("put key value").await.assert_success();
+    let moved = directory.path().join("moved");
+    fs::rename(&data, &moved).unwrap();
+    eventually!(member.log().contains("save a backup now")).await;
+    assert!(!member.has_ended() && !member.log().contains("restarting") && !data.exists());
 
-    fs::write(data.join("write-back"), "").unwrap();
-    assert_has_keys(&plan, &acknowledged).await;
-    assert!(!data.join("write-back").exists());
+    fs::rename(&moved, &data).unwrap();
+    assert_has_keys(&plan, &["key".to_owned()]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sole_member_spares_a_restored_directory_and_saves_its_data_at_a_stop() {
+async fn sole_member_spares_a_restored_directory() {
     let directory = Directory::new();
     let data = directory.path().join("data");
     let backup = directory.path().join("backup");
@@ -101,15 +101,88 @@ async fn sole_member_spares_a_restored_directory_and_saves_its_data_at_a_stop() 
 
     delete(&data, EVERYTHING);
     fs::rename(&restored, &data).unwrap();
-    eventually!(member.log().contains("write-back") || member.log().contains("restarting")).await;
-    assert!(fs::read(data.join("member.json")).unwrap() == restored_identity, "{}", member.log());
-
-    // With any file in the directory, a stop writes the data back.
-    delete(&data, EVERYTHING);
-    fs::write(data.join("misspelled"), "").unwrap();
+    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    assert!(plan.ctl("get later").await.assert_success().contains("value"));
     member.stop().await;
+    assert_eq!(fs::read(data.join("member.json")).unwrap(), restored_identity);
+
     let _member = plan.start(0, &data);
-    assert_has_keys(&plan, &["later".to_owned()]).await;
+    plan.healthy().await;
+    assert!(all_keys(&plan.storage()).await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_that_are_all_emptied_give_a_backup_to_a_user_with_a_password() {
+    let directory = Directory::new();
+    let plan = Plan::new(3, "all");
+    let data = |index| directory.path().join(Plan::name(index));
+    let members = [0, 1, 2].map(|index| plan.start(index, &data(index)));
+    plan.healthy().await;
+    plan.ctl("put key value").await.assert_success();
+    eventually!(plan.ctl("user add root:secret").await.code == Some(0)).await;
+    plan.ctl("user grant-role root root").await.assert_success();
+    plan.ctl("auth enable").await.assert_success();
+
+    (0..3).for_each(|index| delete(&data(index), EVERYTHING));
+    eventually!(members.iter().all(|member| member.log().contains("save a backup now"))).await;
+
+    let backup = directory.path().join("backup");
+    let save = ["--endpoints", &plan.clients[0], "snapshot", "save", backup.to_str().unwrap()];
+    ctl(&[&save[..], &["--user=root:wrong"]].concat()).await.assert_failure("authentication failed");
+    ctl(&[&save[..], &["--user=root:secret"]].concat()).await.assert_success();
+    assert!(members.iter().all(|member| !member.log().contains("restarting")));
+}
+
+/// Both directories have the same IDs, because those follow from the flags.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_spares_its_volume_when_that_is_mounted_late() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let volume = directory.path().join("volume");
+    let plan = Plan::new(1, "late");
+    let member = plan.start(0, &volume);
+    plan.healthy().await;
+    plan.ctl(&format!("put key {}", "value".repeat(100))).await.assert_success();
+    member.stop().await;
+    let identity = fs::read(volume.join("member.json")).unwrap();
+
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+    delete(&data, EVERYTHING);
+    fs::rename(&volume, &data).unwrap();
+    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    member.stop().await;
+
+    assert_eq!(fs::read(data.join("member.json")).unwrap(), identity);
+    assert_eq!(fs::read_dir(data.join("snapshots")).unwrap().count(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_spares_an_earlier_copy_that_overwrites_its_open_files() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let cold = directory.path().join("cold");
+
+    let plan = Plan::new(1, "cold");
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+    eventually!(has_last_format(&data)).await;
+    plan.ctl("put key value").await.assert_success();
+    member.stop().await;
+
+    copy(&data, &cold);
+
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+    plan.ctl("del key").await.assert_success();
+    // The member could still be writing the deletion to its state database.
+    delete(&data, &["state"]);
+    copy(&cold, &data);
+    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    member.stop().await;
+
+    let _member = plan.start(0, &data);
+    assert_has_keys(&plan, &["key".to_owned()]).await;
 }
 
 /// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.
@@ -167,7 +240,7 @@ async fn assert_rescue_by_backup(activity: Activity) {
     };
     let acknowledged = delete_and_act(&plan, &data, EVERYTHING, activity, asks_for_backup).await;
 
-    plan.ctl("put late value").await.assert_failure("log was deleted");
+    plan.ctl("put late value").await.assert_failure("rejects writes");
     assert_eq!(get(&plan.clients[0], "/readyz").await.status, 503);
     assert_eq!(get(&plan.clients[0], "/livez").await.status, 200, "a kubelet must not restart the member");
     plan.ctl(&format!("snapshot save {}", backup.display())).await.assert_success();
@@ -245,4 +318,11 @@ async fn assert_has_keys(plan: &Plan, acknowledged: &[String]) {
     for key in acknowledged {
         assert!(stored.iter().any(|stored| stored.key == key.as_bytes()), "{key} is lost");
     }
+}
+
+/// Overwrites the files of a directory in place.
+fn copy(from: &Path, to: &Path) {
+    assert!(
+        std::process::Command::new("cp").arg("-a").arg(from.join(".")).arg(to).status().unwrap().success()
+    );
 }

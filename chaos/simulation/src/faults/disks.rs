@@ -7,7 +7,6 @@ use crate::network::Address;
 use crate::simulation::{SECOND, Simulation};
 use pintle_raftstore::executor::{Device, Speed};
 use pintle_raftstore::files::MemoryFiles;
-use pintle_raftstore::node::{BootstrapState, MemberFile};
 use std::time::Duration;
 
 const DEVICES: [Device; 3] = [Device::Log, Device::Snapshots, Device::State];
@@ -105,18 +104,6 @@ impl Simulation {
             Target::MemberFile => Some(target),
             Target::Snapshot | Target::StateIndex | Target::ValueFile => None,
         };
-        // Nobody can tell a member that has not completed its first start from one with a replaced disk. With a damaged
-        // log on another member, the cluster then rightly waits for an operator.
-        let is_unproven = |other: Address| {
-            let file = MemberFile::open(&self.hosts[other].disk);
-            other != victim
-                && file.is_ok_and(|file| {
-                    file.identity().is_some() && file.bootstrap_state() == BootstrapState::Pending
-                })
-        };
-        if group == Some(Target::Log) && (0..MEMBERS).any(is_unproven) {
-            return false;
-        }
         if group.is_some_and(|group| !self.active.damaged.insert(group)) {
             return false;
         }

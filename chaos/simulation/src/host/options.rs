@@ -89,6 +89,7 @@ impl Flags {
             existing: self.existing,
             token: self.token.clone(),
             is_disposable: false,
+            replaces_lost_member: true,
             timeouts,
             limits: Limits::default(),
             resource_limits,

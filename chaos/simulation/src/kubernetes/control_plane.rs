@@ -9,6 +9,7 @@ use super::probes::Probes;
 use super::settings::{self, ApiSeed, CERTIFICATE_FILE};
 use super::valve::Valve;
 use super::webhook;
+use crate::checks::FIRST_REVISION;
 use crate::host::{Flags, set_time};
 use crate::network::{CLIENTS, Network, Sockets};
 use crate::random::Random;
@@ -37,6 +38,8 @@ pub(super) struct ControlPlane {
     pub(super) probes: Probes,
     pub(super) faults: Faults,
     pub(super) random: Random,
+    /// The last time at which storage was a sole voter without data.
+    empty_until: u64,
 }
 
 impl ControlPlane {
@@ -81,7 +84,7 @@ impl ControlPlane {
         let wanted = faults.webhook.subscribe();
         clients.spawn(webhook::administer(clients.connections.clone(), certificate, wanted));
 
-        Ok(ControlPlane { storage, net, sockets, servers, clients, probes, faults, random })
+        Ok(ControlPlane { storage, net, sockets, servers, clients, probes, faults, random, empty_until: 0 })
     }
 
     pub(super) fn step(&mut self) {
@@ -156,11 +159,17 @@ impl ControlPlane {
     }
 
     fn check_progress(&mut self) {
-        let is_sole_voter = |node: Node| node.voter_sets().iter().all(|voters| voters.len() == 1);
+        let is_empty_and_alone = |node: Node| {
+            node.revision() == FIRST_REVISION && node.voter_sets().iter().all(|voters| voters.len() == 1)
+        };
+        if self.newest_node().is_some_and(is_empty_and_alone) {
+            self.empty_until = self.net.now();
+        }
+
         for index in 0..self.servers.len() {
-            let may_wait =
-                self.probes.last_acknowledged(index) == 0 && self.newest_node().is_some_and(is_sole_voter);
-            let limit = if may_wait { WRITE_WITHIN + EMPTY_MINORITY_WAIT } else { WRITE_WITHIN };
+            // The wait is excused only for as long as its cause has lasted.
+            let since = self.net.now() - self.time_without_progress(index);
+            let limit = WRITE_WITHIN + self.empty_until.saturating_sub(since).min(EMPTY_MINORITY_WAIT);
             if self.time_without_progress(index) > limit {
                 self.storage.violations.push(format!(
                     "API server {} has acknowledged no write for {} s until {} ms, although it is connected to a \

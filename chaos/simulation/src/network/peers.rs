@@ -53,6 +53,10 @@ impl Transport for NodeTransport {
         })
     }
 
+    fn share(&self) -> Arc<dyn Transport> {
+        Arc::new(self.clone())
+    }
+
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers> {
         Arc::new(PeerConnections { from: self.clone(), cluster, member })
     }

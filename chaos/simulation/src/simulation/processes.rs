@@ -127,7 +127,9 @@ impl Simulation {
     fn handle_failed_start(&mut self, address: Address, error: &StartError) {
         self.net.note(format_args!("{address} failed to start: {error}"));
         self.count("FailedStarts");
-        if matches!(error, StartError::LostDataDir { .. }) && self.replace_if_lost(address) {
+        if matches!(error, StartError::Refused(FatalError::LostDataDir { .. }))
+            && self.replace_if_lost(address)
+        {
             return;
         }
 
@@ -136,7 +138,7 @@ impl Simulation {
             StartError::LostEntries { .. }
                 | StartError::LostLog { .. }
                 | StartError::NoSnapshot { .. }
-                | StartError::NoTerm { .. }
+                | StartError::Waiting(_)
         );
         if self.may_refuse && is_refusal {
             self.refusals.insert(error.to_string());
@@ -151,7 +153,9 @@ impl Simulation {
         let Host { disk, flags, is_damaged, .. } = &self.hosts[address];
         match error {
             // The operator retires its machine.
-            StartError::Removed { member } => self.pending.lock().unwanted.contains(member),
+            StartError::Refused(FatalError::Removed { member }) => {
+                self.pending.lock().unwanted.contains(member)
+            }
             _ if disk.read_errors.failures() > 0 => !error.is_permanent(),
             StartError::Log(log::OpenError::Io { .. }) => disk.log.failures() > 0,
             StartError::Store(store::OpenError::Snapshot(_)) | StartError::DataDir(_) => {
@@ -183,7 +187,9 @@ impl Simulation {
         }
 
         let host = &self.hosts[address];
-        if host.is_damaged && reason.is_repaired_by_restart() {
+        if matches!(reason, FatalError::Rejoined { .. })
+            || (host.is_damaged && reason.is_repaired_by_restart())
+        {
             self.count("RestartsForRepair");
             self.crash(address, false);
             return self.start(address);

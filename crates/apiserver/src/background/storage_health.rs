@@ -30,9 +30,11 @@ async fn check_reads(server: &Server, cluster: ClusterIndex) {
     let mut outage = Outage::default();
 
     loop {
-        let outcome = check(&**server.storage.clusters.get(cluster), health_timeout.max(ready_timeout)).await;
+        let storage = server.storage.clusters.get(cluster);
+        let outcome = check(&**storage, health_timeout.max(ready_timeout)).await;
         let health = verdict(&outcome, health_timeout);
-        let readiness = verdict(&outcome, ready_timeout);
+        // Only readiness fails for this reason. A restart could destroy the last copy of the data.
+        let readiness = storage.write_refusal().map_or_else(|| verdict(&outcome, ready_timeout), Err);
         server.storage.set_health(cluster, StorageHealth { health, readiness });
 
         match outage.record(&outcome) {

@@ -12,7 +12,7 @@ use pintle_command::pki::make_directory;
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::etcd_api::{self, routes};
 use pintle_raftstore::log;
-use pintle_raftstore::node::{self, DataDirError, Node, ResourceLimits};
+use pintle_raftstore::node::{self, DataDirError, FatalError, Node, ResourceLimits};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{Listener, ServerTls, TlsFiles, serve};
@@ -20,9 +20,12 @@ use pintle_raftstore::store::MemoryLimits;
 use pintle_storage::{Limits, Storage};
 use pintle_telemetry::ScrapeHook;
 use std::collections::BTreeMap;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -103,12 +106,41 @@ impl EmbeddedNode {
 
     /// Waits until the member has failed.
     pub(super) async fn failure(&self) -> Failure {
-        let reason = self.node.failure().await;
+        let reason = tokio::select! {
+            reason = self.node.failure() => reason,
+            reason = self.serve_backups_after_damage() => reason,
+        };
         if reason.is_repaired_by_restart() {
             crate::restart::request();
         }
         let problem = format!("the embedded storage in {} has failed: {reason}", self.directory.display());
         Failure::with_help(problem, FAILED_HELP)
+    }
+
+    /// The usual socket may have been deleted with the data directory, and this process may have the last copy of the
+    /// data. Returns when the member has failed.
+    async fn serve_backups_after_damage(&self) -> FatalError {
+        self.node.frozen().await;
+        let socket_directory = self.serve_backups().await;
+        if let Err(error) = &socket_directory {
+            tracing::error!(%error, "can't serve a socket for backups outside of the data directory");
+        }
+        self.node.failure().await
+    }
+
+    /// Serves the etcd API in a new directory that only this user can enter, and that lasts as long as the result.
+    async fn serve_backups(&self) -> Result<TempDir, Failure> {
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("pintle-").permissions(Permissions::from_mode(0o700));
+        // A container with a read-only root has /dev/shm, too, and systemd's PrivateTmp does not hide it.
+        let directory = builder.tempdir_in("/dev/shm").or_else(|_| builder.tempdir());
+        let directory = directory.map_err(|error| Failure::Other(error.to_string()))?;
+
+        let url = self.serve(&format!("unix://{}", directory.path().join(SOCKET).display()), None).await?;
+        tracing::warn!(
+            "to save a backup of the embedded storage, run `pintle ctl --endpoints {url} snapshot save FILE`"
+        );
+        Ok(directory)
     }
 
     /// Stops serving the etcd API, and then the member.
@@ -177,6 +209,7 @@ fn options(config: &EmbeddedStorage) -> node::Options {
         existing: false,
         token: TOKEN.to_owned(),
         is_disposable: false,
+        replaces_lost_member: true,
         timeouts: SINGLE_MEMBER,
         limits: Limits::default(),
         resource_limits: ResourceLimits {

@@ -67,6 +67,11 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "true",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
     pub(super) strict_reconfig_check: bool,
+    /// Rejoin the cluster with a new member ID if the data directory is empty or outdated. With false, the member waits
+    /// for an operator, so a missing volume can't fill the root disk
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "true",
+          default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
+    replace_lost_member: bool,
     /// Declare the data disposable, as tests do: a new single member then starts without a delay. Writes are still synced
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
@@ -236,6 +241,7 @@ impl StorageArgs {
             existing: self.initial_cluster_state == "existing",
             token: self.initial_cluster_token.clone(),
             is_disposable: self.unsafe_no_fsync,
+            replaces_lost_member: self.replace_lost_member,
             timeouts: RaftTimeouts {
                 heartbeat: Duration::from_millis(self.heartbeat_interval),
                 election: Duration::from_millis(self.election_timeout),

@@ -108,7 +108,7 @@ impl Check {
             Check::DataCorruption if node.alarms().iter().any(|alarm| alarm.kind == AlarmKind::Corrupt) => {
                 Err("alarm activated: CORRUPT".to_owned())
             }
-            Check::NonLearner if node.is_learner() => Err("not supported for learner".to_owned()),
+            Check::NonLearner if !node.is_voter() => Err("not supported for learner".to_owned()),
             Check::DataCorruption | Check::NonLearner => Ok(()),
             Check::SerializableRead => read(node, true).await.map_err(|error| error.to_string()),
             Check::LinearizableRead => match impairment(node) {
@@ -121,13 +121,7 @@ impl Check {
 
 /// Why this member can't do its part in the cluster. No other member should be stopped meanwhile.
 fn impairment(node: &Node) -> Option<String> {
-    if node.awaits_repair() {
-        return Some("this member has found damaged data, and restarts to repair it".to_owned());
-    }
-    if let Some(refusal) = node.write_refusal() {
-        return Some(refusal.to_owned());
-    }
-    node.disk_stall().map(|stall| stall.to_string()).or_else(|| node.doubt())
+    node.recovery_status().or_else(|| node.disk_stall().map(|stall| stall.to_string()))
 }
 
 async fn read(node: &Node, serializable: bool) -> Result<(), NodeError> {

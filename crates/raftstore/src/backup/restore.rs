@@ -12,7 +12,8 @@ use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
 use crate::node::etcd_guard::GUARD_DIRECTORY;
 use crate::node::local_data_dir::LocalDataDir;
-use crate::node::member_file::{BootstrapState, MEMBER_COPY, MEMBER_FILE, MEMBER_UNFINISHED, MemberFile};
+use crate::node::member_file::{MEMBER_COPY, MEMBER_FILE, MEMBER_UNFINISHED, MemberFile};
+use crate::node::recovery::State;
 use crate::node::restore_guard::{self, UNFINISHED};
 use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
@@ -166,7 +167,7 @@ impl NewMember {
     fn write(self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<Restored, BackupError> {
         self.write_log(data_dir)?;
         let member_file = MemberFile::open(data_dir)?;
-        member_file.write_identity(&self.restored.identity, BootstrapState::Complete)?;
+        member_file.write_identity(&self.restored.identity, State::Member)?;
         data_dir.guard_against_etcd();
 
         // The format is recorded before the first compressed byte is written.

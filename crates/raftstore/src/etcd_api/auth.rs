@@ -47,8 +47,11 @@ impl Auth for Service {
         &self,
         request: Request<pb::AuthenticateRequest>,
     ) -> Reply<pb::AuthenticateResponse> {
+        // A frozen member serves nothing but backups, and those need a login.
+        if !self.node.awaits_repair() {
+            self.check_stream_admission(wants_leader(request.metadata()))?;
+        }
         // The request may carry the expired token that it replaces, so only its certificate is read.
-        self.check_stream_admission(wants_leader(request.metadata()))?;
         let connected = self.node.for_user(self.credentials(&request).certificate_name);
         let pb::AuthenticateRequest { name, password } = request.into_inner();
         let token = connected.log_in(name, password).await?;

@@ -84,7 +84,7 @@ impl Maintenance for Service {
         if let Some(stall) = self.node.disk_stall() {
             errors.push(stall.to_string());
         }
-        errors.extend(self.node.doubt());
+        errors.extend(self.node.recovery_status());
         for alarm in self.node.alarms().into_iter().map(alarm_member) {
             // Same format as etcd.
             errors.push(format!("memberID:{} alarm:{} ", alarm.member_id, alarm.alarm().as_str_name()));

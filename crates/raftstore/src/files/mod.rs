@@ -145,10 +145,18 @@ pub(crate) fn remove_if_exists(files: &dyn Files, name: &str) -> io::Result<()> 
 /// Reads a whole file from the disk. The inner error says that it is missing or unreadable, which is damage. The outer
 /// one says nothing about the file.
 pub(crate) fn read_small_file(files: &dyn Files, name: &str) -> io::Result<io::Result<Vec<u8>>> {
+    read_whole(files, name, |file, bytes| file.read_uncached_at(bytes, 0))
+}
+
+fn read_whole(
+    files: &dyn Files,
+    name: &str,
+    fill: fn(&dyn File, &mut [u8]) -> io::Result<()>,
+) -> io::Result<io::Result<Vec<u8>>> {
     let read = with_retries(|| {
         let file = files.open(name)?;
         let mut bytes = vec![0; file.size()?.min(SMALL_FILE_MAX) as usize];
-        file.read_uncached_at(&mut bytes, 0)?;
+        fill(&*file, &mut bytes)?;
         Ok(bytes)
     });
 
@@ -158,30 +166,15 @@ pub(crate) fn read_small_file(files: &dyn Files, name: &str) -> io::Result<io::R
     }
 }
 
-/// Whether somebody has deleted a data directory, or everything in it. It otherwise has at least its lock.
-pub(crate) fn is_emptied(data_dir: &Path) -> bool {
-    match fs::read_dir(data_dir) {
-        Ok(mut entries) => entries.next().is_none(),
-        Err(error) => error.kind() == io::ErrorKind::NotFound,
-    }
-}
-
-/// Fails if a data directory [was emptied](is_emptied).
-///
-/// `kubeadm reset` removes a member, and empties its directory while the member still runs. The next `kubeadm join`
-/// would refuse the directory if the member put a file there again.
-pub(crate) fn refuse_emptied(data_dir: &Path) -> io::Result<()> {
-    if is_emptied(data_dir) {
-        return Err(io::Error::other("the data directory was emptied while this member ran"));
-    }
-    Ok(())
+/// Reads a whole file, from the page cache if it is there. Returns `None` if the file is missing or unreadable.
+pub(crate) fn peek_small_file(files: &dyn Files, name: &str) -> io::Result<Option<Vec<u8>>> {
+    Ok(read_whole(files, name, |file, bytes| file.read_at(bytes, 0))?.ok())
 }
 
 /// A directory of a real file system.
 #[derive(Debug)]
 pub struct SystemFiles {
     directory: PathBuf,
-    is_data_dir: bool,
 }
 
 #[derive(Debug)]
@@ -203,12 +196,7 @@ impl SystemFiles {
 
     /// Uses the directory at `path`, which must exist.
     pub fn existing(path: &Path) -> SystemFiles {
-        SystemFiles { directory: path.to_owned(), is_data_dir: false }
-    }
-
-    /// Uses a locked data directory, and creates no file in it once it [was emptied](refuse_emptied).
-    pub(crate) fn of_data_dir(path: &Path) -> SystemFiles {
-        SystemFiles { directory: path.to_owned(), is_data_dir: true }
+        SystemFiles { directory: path.to_owned() }
     }
 }
 
@@ -220,10 +208,6 @@ impl Files for SystemFiles {
     }
 
     fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
-        if self.is_data_dir {
-            refuse_emptied(&self.directory)?;
-        }
-
         let path = self.directory.join(name);
         let mut options = permissions::file_options();
         let file = options.read(true).write(true).create(true).truncate(true).open(&path)?;

@@ -13,7 +13,7 @@ use super::witness::{WITNESS_FILE, Witness, WitnessFile};
 use super::writer::Writer;
 use super::{HardState, Log, LogReader, OpenError, Rotation, Scrubber};
 use crate::compression::Compression;
-use crate::files::File;
+use crate::files::{File, Files};
 use crate::histograms::LOG_SYNC;
 use bytes::Bytes;
 use std::io;
@@ -23,6 +23,11 @@ use std::sync::atomic::AtomicU64;
 
 /// Name of the segment that replaces a damaged log, until it is complete.
 const REPLACEMENT: &str = "replacement.unfinished";
+
+/// Suffix of the segments of a damaged log, until the member has caught up.
+const SET_ASIDE: &str = ".damaged";
+/// Their suffix after an operator has accepted a loss. They may have the only copy of entries, so they stay.
+const KEPT: &str = ".kept";
 
 /// A complete segment that can replace a damaged log.
 #[derive(Debug)]
@@ -142,7 +147,7 @@ impl FoundLog {
 }
 
 impl Replacement {
-    /// Replaces the damaged log, and reads the new one. After a crash, the next start finds the damage again.
+    /// Sets the damaged log aside, and reads the new one. After a crash, the next start finds the damage again.
     ///
     /// # Errors
     /// [`OpenError::Io`].
@@ -154,10 +159,31 @@ impl Replacement {
         files.rename(REPLACEMENT, &segment::name(self.number)).map_err(OpenError::io(REPLACEMENT))?;
         files.sync().map_err(OpenError::io(DIRECTORY))?;
         for name in numbers.into_iter().map(segment::name) {
-            files.remove(&name).and_then(|()| files.sync()).map_err(OpenError::io(&name))?;
+            let renamed = files.rename(&name, &format!("{name}{SET_ASIDE}"));
+            renamed.and_then(|()| files.sync()).map_err(OpenError::io(&name))?;
         }
         FoundLog::read(files, location, options)
     }
+}
+
+/// Removes the segments that were set aside. Call it only when their committed entries are safe elsewhere.
+pub(crate) fn remove_set_aside(files: &dyn Files) -> io::Result<()> {
+    files.list()?.iter().filter(|name| name.ends_with(SET_ASIDE)).try_for_each(|name| files.remove(name))
+}
+
+/// Leaves the segments that were set aside to the operator.
+pub(crate) fn keep_set_aside(files: &dyn Files) -> io::Result<()> {
+    for name in files.list()? {
+        if let Some(segment) = name.strip_suffix(SET_ASIDE) {
+            files.rename(&name, &format!("{segment}{KEPT}"))?;
+            files.sync()?;
+            tracing::warn!(
+                file = format!("log/{segment}{KEPT}"),
+                "kept a segment of the damaged log; delete it when you no longer need it"
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Writes a record at `offset` and reads it back. Returns its length.

@@ -63,12 +63,53 @@ impl Scrubber {
         Ok(Scrubbed::Damaged(Damage { segment: position.segment, offset: position.offset, reason }))
     }
 
-    /// Whether the segment that gets the new entries was deleted. Blocks.
-    pub fn is_newest_segment_missing(&self) -> bool {
-        let newest = self.witness.current().segment;
-        let opened = self.files.open(&segment::name(newest));
-        let was_purged_meanwhile = newest < self.rotation.oldest();
-        opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound) && !was_purged_meanwhile
+    /// Verifies all records. Blocks.
+    ///
+    /// # Errors
+    /// As [`step`](Self::step).
+    pub fn is_intact(&self) -> io::Result<bool> {
+        let mut position = ScrubPosition::default();
+        loop {
+            match self.step(position, 1 << 20)? {
+                Scrubbed::Intact(_, next) => position = next,
+                Scrubbed::Done => return Ok(true),
+                Scrubbed::Damaged(_) => return Ok(false),
+            }
+        }
+    }
+
+    /// Whether the file with the name of the newest segment has the last record. It does not if that segment was
+    /// deleted, or replaced by another file. Only the length of the record is read. Blocks.
+    ///
+    /// # Errors
+    /// An I/O error that says nothing about the file, such as too many open files.
+    pub fn is_end_in_place(&self) -> io::Result<bool> {
+        let durable = self.witness.current();
+        let expected = durable.end.offset - durable.last_record;
+        let found = self.files.open(&segment::name(durable.segment)).and_then(|file| {
+            let mut frame = [0; FRAME];
+            file.read_at(&mut frame, durable.last_record)?;
+            Ok(FRAME as u64 + u64::from(frame.as_slice().get_u32_le()))
+        });
+
+        match found {
+            // The segment was purged meanwhile.
+            _ if durable.segment < self.rotation.oldest() => Ok(true),
+            Ok(length) => Ok(expected == 0 || length == expected),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(expected == 0),
+            // The file exists. The scrub finds out whether the error lasts.
+            Err(error) if is_media_error(&error) => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether the file with the name of the witness has what was written to the witness. Blocks.
+    ///
+    /// # Errors
+    /// As [`is_end_in_place`](Self::is_end_in_place).
+    pub fn is_witness_in_place(&self) -> io::Result<bool> {
+        self.witness.is_in_place()
     }
 
     /// Verifies the witness, and writes it again if it is damaged. Returns whether it was. Blocks.

@@ -155,14 +155,34 @@ impl WitnessFile {
         state.file.as_ref().map_or(Ok(()), |file| file.sync())
     }
 
+    /// Records that the log ends here, unless somebody has copied another witness over the open file.
+    pub(super) fn close(&self) -> io::Result<()> {
+        let mut bytes = [0; BYTES];
+        let is_read = self.state.lock().file.as_ref().is_some_and(|file| file.read_at(&mut bytes, 0).is_ok());
+        if is_read && Witness::decode(&bytes).is_some_and(|found| found != self.current()) {
+            return Err(io::Error::other(format!("{WITNESS_FILE} was replaced")));
+        }
+        self.save(|witness| witness.is_closed = true)
+    }
+
+    /// Whether the file has what was written. This does not keep the writer of the log waiting, so it may overlap with
+    /// a write, and then returns false.
+    pub(super) fn is_in_place(&self) -> io::Result<bool> {
+        let Some(directory) = &self.directory else { return Ok(false) };
+        let before = self.current();
+        let found = Witness::read(&**directory)?;
+        let is_current = |found: Witness| {
+            found == before
+                || (before.position() < found.position() && found.position() <= self.current().position())
+        };
+        Ok(self.exists() && found.is_some_and(is_current))
+    }
+
     /// Creates the file again unless it has what was written. Returns whether it was damaged.
     pub(super) fn repair(&self) -> io::Result<bool> {
         let Some(directory) = &self.directory else { return Ok(false) };
 
-        // The first read does not keep the writer of the log waiting, but it may overlap with a write.
-        let before = self.current();
-        let is_current = |found: &Witness| *found == before || found.position() > before.position();
-        if self.exists() && Witness::read(&**directory)?.as_ref().is_some_and(is_current) {
+        if self.is_in_place()? {
             return Ok(false);
         }
 

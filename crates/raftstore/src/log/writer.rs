@@ -255,7 +255,7 @@ impl WriterState {
             return;
         }
 
-        if let Err(error) = self.segments.witness.save(|witness| witness.is_closed = true) {
+        if let Err(error) = self.segments.witness.close() {
             tracing::warn!(%error, "can't record the end of the log; the next start treats it like a crash");
         }
     }

@@ -2,7 +2,7 @@
 
 use super::local_data_dir::LocalDataDir;
 use crate::disk::{SledVolume, Volume};
-use crate::files::{Files, SystemFiles, is_emptied, refuse_emptied, reserve};
+use crate::files::{Files, SystemFiles, reserve};
 use std::fmt::Debug;
 use std::io;
 use std::path::PathBuf;
@@ -71,18 +71,7 @@ pub trait DataDir: Debug + Send + Sync {
     /// Keeps etcd from starting on the directory. Call it only when `member.json` exists.
     fn guard_against_etcd(&self) {}
 
-    /// Whether somebody has deleted the directory, or everything in it. Blocks.
-    fn is_emptied(&self) -> bool {
-        false
-    }
-
-    /// Whether another data directory has taken the place of this one, for example a restored backup. Blocks.
-    fn is_replaced(&self) -> bool {
-        false
-    }
-
-    /// Returns the directory of the log and creates it if necessary. This is the only way for a running member to put
-    /// something into a data directory that was emptied. After that, the other methods work again.
+    /// Returns the directory of the log and creates it if necessary.
     ///
     /// # Errors
     /// [`DataDirError`].
@@ -122,19 +111,11 @@ impl DataDir for LocalDataDir {
     }
 
     fn files(&self) -> Arc<dyn Files> {
-        Arc::new(SystemFiles::of_data_dir(self.own_path()))
+        Arc::new(SystemFiles::existing(self.own_path()))
     }
 
     fn guard_against_etcd(&self) {
         LocalDataDir::guard_against_etcd(self);
-    }
-
-    fn is_emptied(&self) -> bool {
-        is_emptied(self.own_path())
-    }
-
-    fn is_replaced(&self) -> bool {
-        self.has_foreign_log()
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
@@ -142,7 +123,6 @@ impl DataDir for LocalDataDir {
     }
 
     fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        refuse_emptied(self.own_path()).map_err(|source| DataDirError::Io { path: self.path(), source })?;
         open_files(self.snapshots())
     }
 
@@ -159,7 +139,6 @@ impl DataDir for LocalDataDir {
     }
 
     fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
-        refuse_emptied(self.own_path())?;
         reserve::set_reserve(&self.own_path().join(reserve::FILE), bytes)
     }
 }

@@ -3,7 +3,8 @@
 //!
 //! A [`FatalError`] goes to no client: it stops a running member.
 
-use super::{Part, StartError};
+use super::Part;
+use super::recovery::Refusal;
 use crate::key_index::Damaged;
 use crate::log::EntryId;
 use crate::raft::ConsensusError;
@@ -174,7 +175,7 @@ pub enum FatalError {
     /// Consensus has stopped, for example because the log can't be written.
     #[error("{0}")]
     Consensus(String),
-    /// The log or the state is damaged, or the data directory is outdated. The next start repairs that.
+    /// A file is damaged or missing. The next start repairs that.
     #[error("the {} of this member is damaged: {details}", part.name())]
     Damaged {
         /// What is damaged.
@@ -198,15 +199,35 @@ pub enum FatalError {
     },
     /// The member was removed from its cluster.
     #[error(
-        "member {member:x} was removed from the cluster; to run a member here again, empty its data \
-         directory, add it (`pintle ctl member add`), and start it with --initial-cluster-state=existing"
+        "member {member:x} was removed from the cluster, so the data in this directory is outdated. If `pintle ctl member \
+         list` has another ID for this machine, the member was replaced while this directory was missing: move all files \
+         out of the directory, and start the member again. Otherwise, to run a member here again, also add it (`pintle \
+         ctl member add`), and start it with --initial-cluster-state=existing"
     )]
     Removed {
         /// Member ID.
         member: u64,
     },
-    /// The loss of [`StartError::LostDataDir`], found after the start.
-    #[error("{}", StartError::LostDataDir { member: *member })]
+    /// The member has got a new ID, which only a start can use.
+    #[error("this member has joined its cluster as member {member:x}, and restarts with that ID")]
+    Rejoined {
+        /// The new member ID.
+        member: u64,
+    },
+    /// Another process has the ID of this directory.
+    #[error(
+        "member {member:x} already runs at another address, so this data directory is a copy. Start this member with \
+         its own directory, or with an empty one"
+    )]
+    Duplicate {
+        /// Member ID.
+        member: u64,
+    },
+    /// The member has lost its data directory, and knows no other member that could help it to recover.
+    #[error(
+        "member {member:x} has been in this cluster before, and its data directory is empty. If its disk is not mounted, \
+         mount it. Add the other members to --initial-cluster if the data is lost: the member then gets it from them"
+    )]
     LostDataDir {
         /// Member ID.
         member: u64,
@@ -215,9 +236,8 @@ pub enum FatalError {
     #[error(
         "member {member:x} has founded a cluster of its own, but other members regard it as a member of \
          theirs: it has probably lost its data directory. They do not have the writes that it has accepted \
-         since. To keep their data, remove this member there (`pintle ctl member remove {member:x}`), add it \
-         again (`member add`), and start it in an empty data directory with \
-         --initial-cluster-state=existing. To keep the data of this member, stop them and start it again"
+         since. To keep their data, mount its disk, or move its files away and add the other members to \
+         --initial-cluster. To keep the data of this member, stop them and start it again"
     )]
     SecondCluster {
         /// Member ID.
@@ -239,6 +259,17 @@ pub enum FatalError {
 impl FatalError {
     /// Whether the member should be started again at once, because a start repairs what has stopped it.
     pub fn is_repaired_by_restart(&self) -> bool {
-        matches!(self, FatalError::Damaged { .. })
+        matches!(self, FatalError::Damaged { .. } | FatalError::Rejoined { .. })
+    }
+}
+
+impl Refusal {
+    pub(super) fn error(self, member: u64) -> FatalError {
+        match self {
+            Refusal::Removed => FatalError::Removed { member },
+            Refusal::Duplicate => FatalError::Duplicate { member },
+            Refusal::NoPeers => FatalError::LostDataDir { member },
+            Refusal::SecondCluster => FatalError::SecondCluster { member },
+        }
     }
 }

@@ -20,7 +20,6 @@ use rustix::fs::{FlockOperation, flock};
 use std::ffi::CStr;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Names of all files and directories in the data directory.
@@ -41,9 +40,7 @@ const NAMES: [&CStr; 9] = [
 pub(crate) struct LocalDataDir {
     path: PathBuf,
     /// Lock on the directory. `None` if the directory was never used and is only read.
-    lock: Option<File>,
-    /// The directory of the log. It stays open, so that no other directory gets its inode number.
-    log: Option<File>,
+    _lock: Option<File>,
 }
 
 impl LocalDataDir {
@@ -100,7 +97,7 @@ impl LocalDataDir {
         match File::open(path.join("lock")) {
             Ok(lock) => LocalDataDir::with_lock(path, lock),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Ok(LocalDataDir { path: path.to_owned(), lock: None, log: None })
+                Ok(LocalDataDir { path: path.to_owned(), _lock: None })
             }
             Err(source) => Err(DataDirError::Io { path: path.join("lock"), source }),
         }
@@ -108,27 +105,10 @@ impl LocalDataDir {
 
     fn with_lock(path: &Path, lock: File) -> Result<LocalDataDir, DataDirError> {
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(LocalDataDir {
-                path: path.to_owned(),
-                lock: Some(lock),
-                log: File::open(path.join("log")).ok(),
-            }),
+            Ok(()) => Ok(LocalDataDir { path: path.to_owned(), _lock: Some(lock) }),
             Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::InUse(path.to_owned())),
             Err(error) => Err(DataDirError::Io { path: path.join("lock"), source: error.into() }),
         }
-    }
-
-    /// Whether the directory has a log, and neither that log nor the lock is the one that this process has opened.
-    pub(super) fn has_foreign_log(&self) -> bool {
-        let is_own = |own: &Option<File>, name| {
-            let own = own.as_ref().and_then(|own| own.metadata().ok());
-            let found = self.path.join(name).metadata().ok();
-            own.zip(found).is_some_and(|(own, found)| own.ino() == found.ino())
-        };
-        if is_own(&self.lock, "lock") || is_own(&self.log, "log") {
-            return false;
-        }
-        self.log().read_dir().is_ok_and(|mut segments| segments.next().is_some())
     }
 
     pub(crate) fn own_path(&self) -> &Path {
@@ -157,7 +137,8 @@ impl LocalDataDir {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::{BootstrapState, DataDir, Identity, MemberFile};
+    use crate::node::recovery::State;
+    use crate::node::{DataDir, Identity, MemberFile};
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt;
 
@@ -170,43 +151,6 @@ mod tests {
 
         drop(directory);
         LocalDataDir::lock(path.path()).unwrap();
-    }
-
-    #[test]
-    fn an_emptied_directory_stays_empty_until_the_log_is_created_again() {
-        let path = tempfile::TempDir::new().unwrap();
-        let directory = LocalDataDir::lock(path.path()).unwrap();
-        let files = directory.files();
-        let writes = || {
-            let file = files.create(MEMBER_FILE, 0);
-            [file.is_ok(), directory.snapshot_files().is_ok(), directory.set_reserve(1).is_ok()]
-        };
-
-        fs::remove_dir_all(&path).unwrap();
-        fs::create_dir(&path).unwrap();
-        assert_eq!(writes(), [false; 3]);
-        assert_eq!(fs::read_dir(&path).unwrap().count(), 0);
-
-        directory.log_files().unwrap();
-        assert_eq!(writes(), [true; 3]);
-    }
-
-    #[test]
-    fn only_another_log_makes_a_directory_a_replaced_one() {
-        let path = tempfile::TempDir::new().unwrap();
-        let directory = LocalDataDir::lock(path.path()).unwrap();
-        let create = |name| fs::write(path.path().join(name), "").unwrap();
-
-        create("log/1");
-        fs::remove_file(path.path().join("lock")).unwrap();
-        create("lock");
-        assert!(!directory.is_replaced());
-
-        fs::remove_dir_all(&path).unwrap();
-        directory.log_files().unwrap();
-        assert!(!directory.is_replaced());
-        create("log/1");
-        assert!(directory.is_replaced());
     }
 
     #[test]
@@ -227,7 +171,7 @@ mod tests {
 
         let directory = LocalDataDir::lock(&path).unwrap();
         let identity = Identity { cluster: 1, member: 2, token: String::new() };
-        MemberFile::open(&directory).unwrap().write_identity(&identity, BootstrapState::Complete).unwrap();
+        MemberFile::open(&directory).unwrap().write_identity(&identity, State::Member).unwrap();
         DataDir::log_files(&directory).unwrap().create("new", 100).unwrap();
 
         let mode = |name: &&str| fs::metadata(path.join(name)).unwrap().permissions().mode() & 0o7777;

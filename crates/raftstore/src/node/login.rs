@@ -35,7 +35,11 @@ impl Node {
     pub(crate) async fn log_in(&self, name: String, password: String) -> Result<String> {
         // One login at a time for each certificate, so that its wrong passwords keep no other client from logging in.
         let _turn = self.take_long_read_turn().await?;
-        self.linearize().await?;
+        // A frozen member may have the last copy of the data, and an operator must be able to log in to save it.
+        let is_frozen = self.inner.is_frozen();
+        if !is_frozen {
+            self.linearize().await?;
+        }
         let rights = self.rights();
         if !rights.is_enabled() {
             return Err(AuthError::NotEnabled.into());
@@ -57,6 +61,10 @@ impl Node {
         let token = URL_SAFE_NO_PAD.encode([&secret[..], name.as_bytes()].concat());
         let token_hash = Bytes::copy_from_slice(digest(&SHA256, &secret).as_ref());
         let login = Login { user: name, password: user.password.clone(), token_hash };
+        if is_frozen {
+            self.store().tokens().add(&login);
+            return Ok(token);
+        }
         let applied = self.inner.propose(Command::Login(login), None).await?;
         self.inner.command_response(applied).map(|_| token)
     }

@@ -34,9 +34,8 @@ impl Inner {
         executor::wait_for(Device::Snapshots).await;
 
         let unavailable = |why: String| NodeError::from(Error::NotApplied(Reason::Unavailable(why.into())));
-        let written = self.on_disk_unless_replaced(|inner| Ok(inner.store.snapshot())).await;
+        let written = self.on_disk(|inner| Ok(inner.store.snapshot())).await;
         let written = written.map_err(|error| unavailable(error.to_string()))?;
-        let written = written.ok_or_else(|| unavailable("the data directory was replaced".to_owned()))?;
         let file = written.map_err(|error| match error {
             SnapshotError::NoSpace { .. } => Error::NoSpace.into(),
             error => unavailable(error.to_string()),

@@ -12,9 +12,11 @@
 
 use super::data_dir::{DataDir, DataDirError};
 use super::identity::Identity;
+use super::recovery::State;
 use super::repairs::Part;
-use crate::files::{Files, read_small_file};
-use crate::raft::{Doubt, Member};
+use super::restore_guard;
+use crate::files::{Files, peek_small_file, read_small_file};
+use crate::raft::Doubt;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -39,20 +41,15 @@ const FORMAT_COMPRESSED: u32 = 2;
 /// The field with the checksum of all other fields.
 const CHECKSUM: &str = "checksum";
 
-/// Whether the member may have been in its cluster before with another data directory, which was lost.
+/// Whose `member.json` is in the data directory now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BootstrapState {
-    /// It may have been.
-    Pending,
-    /// It has not been, or it has recovered from that.
-    Complete,
-    /// It has founded its cluster alone, and has never had another member. No member has a reason to contact
-    /// it.
-    Alone,
-    /// It was [`Alone`](Self::Alone) when a member contacted it: it has probably founded a second cluster.
-    Contested,
-    /// It has been, or its directory is an outdated copy. It must learn its term from the others before it starts.
-    Lost,
+pub(super) enum Owner {
+    /// The one that this process has read or written last.
+    This,
+    /// One that any other process has written.
+    Other,
+    /// Both files are missing or damaged.
+    Nobody,
 }
 
 /// Content of the file.
@@ -62,7 +59,7 @@ pub(crate) struct MemberJson {
     cluster: String,
     member: String,
     token: String,
-    /// Whether it is still unknown if the member was in the cluster before.
+    /// This field, `alone`, `lost` and `doubt` store the [`State`] in the way that earlier releases read it.
     #[serde(rename = "unproven", default, skip_serializing_if = "Not::not")]
     bootstrap_pending: bool,
     /// Whether the member has founded its cluster and never had another member.
@@ -82,7 +79,7 @@ pub(crate) struct MemberJson {
     pub(crate) peers: Option<RecordedPeers>,
     /// The entries that the member has to get back before it votes freely.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) doubt: Option<Doubt>,
+    doubt: Option<Doubt>,
     /// What the member has reported as possibly lost. An operator can accept that loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) loss: Option<String>,
@@ -95,6 +92,10 @@ pub(crate) struct MemberJson {
     /// Time of the last one, in seconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) repaired_at: Option<u64>,
+    /// The random number of the process that has written the file last. IDs follow from the flags, so only this number
+    /// tells the directory of a running member from an earlier copy, or from a volume that is mounted over it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    process: Option<u64>,
     /// Counts the changes, so that the newer of two intact files is known.
     #[serde(default)]
     sequence: u64,
@@ -110,31 +111,40 @@ pub(crate) struct RecordedPeers {
 }
 
 impl MemberJson {
-    pub(crate) fn bootstrap_state(&self) -> BootstrapState {
+    pub(crate) fn state(&self) -> State {
         match self {
-            MemberJson { lost: true, alone: true, .. } => BootstrapState::Contested,
-            MemberJson { lost: true, .. } => BootstrapState::Lost,
-            MemberJson { alone: true, .. } => BootstrapState::Alone,
-            MemberJson { bootstrap_pending: false, .. } if self.format > 0 => BootstrapState::Complete,
-            MemberJson { .. } => BootstrapState::Pending,
+            MemberJson { format: 0, .. } | MemberJson { lost: true, alone: true, .. } => State::New,
+            MemberJson { lost: true, .. } => State::Rejoining,
+            MemberJson { alone: true, .. } => State::Alone,
+            MemberJson { bootstrap_pending: true, .. } => State::New,
+            MemberJson { doubt: Some(doubt), .. } => State::InDoubt(*doubt),
+            MemberJson { .. } => State::Member,
         }
     }
 
-    pub(crate) fn set_identity(&mut self, identity: &Identity, state: BootstrapState) {
+    pub(crate) fn set_state(&mut self, state: State) {
+        assert_ne!(state, State::Frozen, "only a process can be frozen");
+
+        // A founder that was contacted is new again, but its data must never join the other cluster.
+        self.alone = state == State::Alone || (state == State::New && self.alone);
+        self.lost = state == State::Rejoining || (state == State::New && self.alone);
+        self.bootstrap_pending = !state.is_in_raft() && !self.alone;
+        self.doubt = state.doubt();
+        if self.doubt.is_none() {
+            self.loss = None;
+        }
+    }
+
+    /// Whether the data is that of a cluster which has never had another member.
+    pub(crate) fn has_founded_alone(&self) -> bool {
+        self.alone
+    }
+
+    pub(crate) fn set_identity(&mut self, identity: &Identity) {
         self.format = self.format.max(FORMAT_PLAIN);
         self.cluster = format!("{:x}", identity.cluster);
         self.member = format!("{:x}", identity.member);
         self.token.clone_from(&identity.token);
-
-        self.bootstrap_pending = matches!(state, BootstrapState::Pending | BootstrapState::Lost);
-        self.alone = matches!(state, BootstrapState::Alone | BootstrapState::Contested);
-        self.lost = matches!(state, BootstrapState::Lost | BootstrapState::Contested);
-    }
-
-    /// The other members, of which only the peer URLs are known.
-    pub(crate) fn recorded_members(&self) -> BTreeMap<u64, Member> {
-        let urls = self.peers.iter().flat_map(|peers| peers.urls.clone());
-        urls.map(|(id, peer_urls)| (id, Member { peer_urls, ..Member::default() })).collect()
     }
 
     fn identity(&self) -> Option<Identity> {
@@ -187,6 +197,8 @@ pub struct MemberFile {
     damage: Vec<(&'static str, String)>,
     /// Returns the time since 1970, for the record of a repair.
     pub(super) since_epoch: fn() -> Duration,
+    /// The random number of this process, if it runs a member.
+    pub(super) process: Option<u64>,
 }
 
 impl MemberFile {
@@ -230,6 +242,7 @@ impl MemberFile {
             writing: Mutex::default(),
             damage,
             since_epoch: Duration::default,
+            process: None,
         })
     }
 
@@ -246,9 +259,51 @@ impl MemberFile {
         self.contents.lock().identity()
     }
 
-    /// Whether the member may vote.
-    pub fn bootstrap_state(&self) -> BootstrapState {
-        self.contents.lock().bootstrap_state()
+    /// The stored state of recovery.
+    pub fn state(&self) -> State {
+        self.contents.lock().state()
+    }
+
+    /// Finds out whose directory this is now. It is cheap, because it reads from the page cache. Blocks.
+    pub(super) fn owner(&self) -> io::Result<Owner> {
+        let own = self.contents();
+        let mut owner = Owner::Nobody;
+
+        for name in [MEMBER_FILE, MEMBER_COPY] {
+            let Some(text) = peek_small_file(&*self.directory, name)? else { continue };
+            let Ok((found, _)) = MemberJson::decode(&text) else { continue };
+            let is_written_here = found.process == self.process && found.sequence >= own.sequence;
+            // On a full disk, the file is still the one that this process has read.
+            let is_as_read =
+                MemberJson { sequence: own.sequence, ..found } == own && own.process != self.process;
+            if is_written_here || is_as_read {
+                return Ok(Owner::This);
+            }
+            owner = Owner::Other;
+        }
+
+        let is_being_restored = peek_small_file(&*self.directory, restore_guard::UNFINISHED)?.is_some();
+        Ok(if is_being_restored { Owner::Other } else { owner })
+    }
+
+    /// Fails unless the directory is still that of this member, or still a new one. Blocks.
+    pub(super) fn check_owner(&self) -> io::Result<()> {
+        let expected = if self.identity().is_some() { Owner::This } else { Owner::Nobody };
+        if self.process.is_none() || self.owner()? == expected {
+            return Ok(());
+        }
+        Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            "the data directory was emptied or replaced while this member ran",
+        ))
+    }
+
+    /// Writes the files into a directory that was emptied, for a member that has to rejoin its cluster. Blocks.
+    pub(super) fn begin_again(&self) -> Result<(), DataDirError> {
+        let _writing = self.writing.lock();
+        let mut contents = MemberJson { log: false, witness: false, ..self.contents() };
+        contents.set_state(State::Rejoining);
+        self.write(contents)
     }
 
     /// The files that were missing or damaged when they were read, with the reason. That includes `member.json` in a
@@ -269,12 +324,11 @@ impl MemberFile {
     }
 
     /// Stores the identity durably.
-    pub(crate) fn write_identity(
-        &self,
-        identity: &Identity,
-        state: BootstrapState,
-    ) -> Result<(), DataDirError> {
-        self.change(|contents| contents.set_identity(identity, state))
+    pub(crate) fn write_identity(&self, identity: &Identity, state: State) -> Result<(), DataDirError> {
+        self.change(|contents| {
+            contents.set_identity(identity);
+            contents.set_state(state);
+        })
     }
 
     /// Records durably that the directory may have compressed data. Earlier releases then reject it.
@@ -289,7 +343,12 @@ impl MemberFile {
         let mut after = before.clone();
         change(&mut after);
 
-        if after == before { Ok(()) } else { self.write(after) }
+        if after == before {
+            return Ok(());
+        }
+
+        self.check_owner().map_err(|source| self.io(source))?;
+        self.write(after)
     }
 
     /// Writes both files again unless they have the content. Returns what was wrong with them. Blocks.
@@ -300,7 +359,9 @@ impl MemberFile {
         for name in [MEMBER_FILE, MEMBER_COPY] {
             let reason = match read_one(&*self.directory, name).map_err(|source| self.io(source))? {
                 // A change that has failed may have reached one of them.
-                Ok((found, true)) if found.sequence >= contents.sequence => continue,
+                Ok((found, true)) if found.sequence >= contents.sequence && found.process == self.process => {
+                    continue;
+                }
                 Ok(_) => "it is outdated".to_owned(),
                 Err(reason) => reason,
             };
@@ -313,6 +374,7 @@ impl MemberFile {
 
     fn write(&self, mut contents: MemberJson) -> Result<(), DataDirError> {
         contents.sequence += 1;
+        contents.process = self.process;
         let text = contents.encode().map_err(|error| self.io(error.into()))?;
 
         for name in [MEMBER_FILE, MEMBER_COPY] {
@@ -362,32 +424,30 @@ mod tests {
     fn written() -> MemoryFiles {
         let files = MemoryFiles::new();
         let file = read(&files);
-        file.write_identity(&identity(), BootstrapState::Complete).unwrap();
+        file.write_identity(&identity(), State::Member).unwrap();
         file.change(|contents| contents.log = true).unwrap();
         files
     }
 
     #[test]
-    fn remembers_each_bootstrap_state_beside_the_other_fields() {
+    fn remembers_each_state_beside_the_other_fields() {
         let files = MemoryFiles::new();
-        assert_eq!(
-            (read(&files).identity(), read(&files).bootstrap_state()),
-            (None, BootstrapState::Pending)
-        );
+        assert_eq!((read(&files).identity(), read(&files).state()), (None, State::New));
 
         let files = written();
         read(&files).record_compression().unwrap();
         for state in [
-            BootstrapState::Pending,
-            BootstrapState::Complete,
-            BootstrapState::Alone,
-            BootstrapState::Contested,
-            BootstrapState::Lost,
+            State::New,
+            State::Member,
+            State::Alone,
+            State::New,
+            State::Rejoining,
+            State::InDoubt(Doubt::UNBOUNDED),
         ] {
             read(&files).write_identity(&identity(), state).unwrap();
 
             let file = read(&files.after_power_loss(|| false));
-            assert_eq!((file.identity(), file.bootstrap_state()), (Some(identity()), state));
+            assert_eq!((file.identity(), file.state()), (Some(identity()), state));
             assert_eq!((file.contents().format, file.contents().log), (FORMAT_COMPRESSED, true));
         }
     }
@@ -418,7 +478,7 @@ mod tests {
         files.create(MEMBER_FILE, 0).unwrap().write_at(earlier, 0).unwrap();
 
         let file = read(&files);
-        assert_eq!((file.bootstrap_state(), file.damage()), (BootstrapState::Alone, &[][..]));
+        assert_eq!((file.state(), file.damage()), (State::Alone, &[][..]));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! Peer URLs in `member add`, `member update` and `--initial-cluster` follow etcd's rules (client/pkg/types/urls.go).
 
 use super::identity::{AddTime, member_id};
+use super::recovery::State;
 use super::{Inner, Node, NodeError, Result};
 use crate::raft::{Member, MemberStatus, Peer, PeerError, Rejection, wire_member};
 use pintle_storage::Error;
@@ -11,6 +12,7 @@ use pintle_wire::pintle::peer::change_membership_request::Change;
 use pintle_wire::pintle::peer::{self as wire, MemberPart};
 use pintle_wire::pintle::raft as raft_wire;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -114,7 +116,7 @@ impl Node {
 
     /// Waits until it is known that this member has not lost its data directory. Before that, it does not vote.
     pub async fn wait_until_bootstrapped(&self) {
-        self.inner.bootstrap.completed().await;
+        self.inner.recovery.wait_for(State::is_in_raft).await;
     }
 
     /// Announces this member's name, client URLs and supported cluster version to the others. Waits until it is known
@@ -165,11 +167,34 @@ impl Inner {
             member: member.clone(),
             is_learner: false,
         };
-        self.bootstrap.initial_members().iter().map(status).collect()
+        self.recovery.initial_members().iter().map(status).collect()
     }
 
     pub(super) fn member(&self, id: u64) -> Option<MemberStatus> {
         self.consensus.members().into_iter().find(|member| member.id == id)
+    }
+
+    /// Waits until this member votes if it was added as a voter: an operator who sees it respond may stop another
+    /// member next and rely on this one. Waits only once and for a limited time, because the other members may be
+    /// unable to change the voters now.
+    pub(super) async fn wait_until_voting(&self) {
+        if self.is_voting_or_waited.load(Ordering::Relaxed) {
+            return;
+        }
+
+        let deadline = Instant::now() + 2 * self.timeouts.election;
+        while self.is_joining() && Instant::now() < deadline {
+            tokio::time::sleep(self.timeouts.heartbeat / 2).await;
+        }
+
+        self.is_voting_or_waited.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether this member was added as a voter, and does not count for every quorum yet.
+    pub(super) fn is_joining(&self) -> bool {
+        let own_id = self.identity.member;
+        self.member(own_id).is_some_and(|own| own.member.joins_as_voter)
+            && (self.consensus.is_learner(own_id) || self.consensus.is_in_joint_consensus())
     }
 
     /// Returns the connection to another member.

@@ -14,18 +14,14 @@
 mod access;
 mod accounts;
 mod alarms;
-mod bootstrap;
 mod check;
 mod data_dir;
-mod data_loss;
 mod disk_stall;
-mod doubt;
 mod error;
 pub(crate) mod etcd_guard;
 mod identity;
 mod ids;
 mod integrity;
-mod join;
 mod kv;
 mod leases;
 pub(crate) mod local_data_dir;
@@ -39,15 +35,12 @@ mod propose;
 mod range_stream;
 mod read;
 mod reconfigure;
-pub(crate) mod recovery;
-mod removed_member;
+pub mod recovery;
 mod repairs;
-mod restart;
 pub(crate) mod restore_guard;
 mod scrub;
 mod spans;
 mod start;
-mod survey;
 mod telemetry;
 mod ticks;
 mod versions;
@@ -58,7 +51,7 @@ pub use error::{FatalError, NodeError, Result};
 pub(crate) use identity::restored_cluster_id;
 pub use identity::{AddTime, Identity, cluster_id, member_id, parse_members};
 pub use leases::RemainingTtl;
-pub use member_file::{BootstrapState, MEMBER_COPY, MEMBER_FILE, MemberFile};
+pub use member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
 pub use members::{PeerUrlError, parse_peer_url};
 pub use peer::{PeerAccess, PeerCall};
 pub use repairs::{Part, accept_loss, accept_loss_in};
@@ -72,15 +65,15 @@ use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};
 use crate::raft::{Consensus, DiskQuota, DiskStall, Lag, Leadership, Peers, Progress, RaftTimeouts};
 use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
-use bootstrap::Bootstrap;
 use ids::IdGenerator;
 use leases::LeaseExpiry;
 use pintle_storage::Limits;
 use pintle_wire::etcdserverpb::ResponseHeader;
 use read::LinearizableReads;
 use reconfigure::ReconfigureOptions;
+use recovery::{Recovery, State};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use telemetry::NodeCounters;
@@ -97,6 +90,8 @@ pub struct Node {
     /// Cancelled when the streams of clients have to end.
     streams_ending: CancellationToken,
     stop: CancellationToken,
+    /// Cancelled when the member stops, or when it leaves Raft because of damage.
+    working: CancellationToken,
     /// The user whose rights the requests have. `None` for the member itself.
     user: Option<Arc<str>>,
     account: Option<Arc<accounts::Account>>,
@@ -117,11 +112,9 @@ struct Inner {
     log_rotation: Arc<Rotation>,
     log_scrubber: Scrubber,
     disk_quota: DiskQuota,
-    bootstrap: Bootstrap,
+    recovery: Recovery,
     data_dir: Arc<dyn DataDir>,
     member_file: Arc<MemberFile>,
-    /// What this member waits for while it is in doubt.
-    doubt_reason: parking_lot::Mutex<String>,
     reads: LinearizableReads,
     large_reads: Arc<tokio::sync::Semaphore>,
     password_hashes: Arc<tokio::sync::Semaphore>,
@@ -133,11 +126,8 @@ struct Inner {
     leader_lost: watch::Sender<bool>,
     /// Reason why this member must stop, if there is one.
     fatal_error: watch::Sender<Option<FatalError>>,
-    /// Whether damage was found. The fatal error follows when the repair is prepared.
-    is_damaged: AtomicBool,
-    prepared_repair: tokio::sync::OnceCell<FatalError>,
-    /// Reason why writes are rejected until the member stops, if they are.
-    write_refusal: OnceLock<&'static str>,
+    /// Whether [`Inner::wait_until_voting`] has returned once.
+    is_voting_or_waited: AtomicBool,
     counters: NodeCounters,
     since_epoch: fn() -> Duration,
     /// Locked during a membership change: consensus accepts one at a time, all members announce themselves at a first
@@ -164,6 +154,11 @@ impl Inner {
     }
 
     fn is_lagging(&self) -> bool {
+        match self.recovery.state() {
+            State::Rejoining => return true,
+            State::Frozen => return !self.is_sole_voter(),
+            State::New | State::Alone | State::Member | State::InDoubt(_) => {}
+        }
         if self.consensus.disk_stall().is_some() {
             // No other member can do better than a leader that has found no successor.
             return !(self.consensus.leadership().is_leader && self.consensus.has_leader_contact());
@@ -253,8 +248,14 @@ impl Node {
         let own_id = self.inner.identity.member;
         // An initial member is in no membership until its cluster is initialized.
         self.inner.consensus.is_learner(own_id)
-            && self.inner.bootstrap.is_complete()
+            && self.inner.recovery.state().is_in_raft()
             && self.inner.member(own_id).is_none_or(|member| !member.member.joins_as_voter)
+    }
+
+    /// Whether this member is a voter, or is about to found a cluster.
+    pub fn is_voter(&self) -> bool {
+        !self.inner.consensus.is_learner(self.inner.identity.member)
+            || self.inner.recovery.state() == State::New
     }
 
     /// Whether this is the ID of a member of the cluster.
@@ -350,39 +351,16 @@ impl Node {
     /// the member again if the error [is repaired by that](FatalError::is_repaired_by_restart).
     pub async fn failure(&self) -> FatalError {
         let mut fatal_error = self.inner.fatal_error.subscribe();
-        let reported = async {
-            let error = fatal_error.wait_for(Option::is_some).await.ok().and_then(|error| error.clone());
-            match error {
-                Some(error) => error,
-                // The `Node` is dropped, so nobody waits.
-                None => std::future::pending().await,
-            }
-        };
-
-        let of_consensus = async {
-            let reason = self.inner.consensus.failure().await;
-            match self.inner.find_damage().await {
-                Some((part, details)) => self.inner.stop_for_repair(part, details).await,
-                None => FatalError::Consensus(reason),
-            }
-        };
-
-        tokio::select! {
-            biased;
-            error = reported => error,
-            error = of_consensus => error,
-        }
+        let error = fatal_error.wait_for(Option::is_some).await.ok().and_then(|error| error.clone());
+        error.expect("`self` has the sender")
     }
 
     /// Whether this member has failed because the cluster can't use it anymore: it was removed, its data was lost, or
     /// its state is corrupt. It would fail again after a restart.
     pub fn is_excluded(&self) -> bool {
-        self.inner.fatal_error.borrow().as_ref().is_some_and(|error| !error.is_repaired_by_restart())
-    }
-
-    /// Whether this member has found damage, and is about to restart.
-    pub fn awaits_repair(&self) -> bool {
-        self.inner.is_damaged.load(Ordering::Relaxed) && !self.is_excluded()
+        self.inner.fatal_error.borrow().as_ref().is_some_and(|error| {
+            !error.is_repaired_by_restart() && !matches!(error, FatalError::Consensus(_))
+        })
     }
 
     /// Number of repairs of a part of the data directory, since that was created.
@@ -412,7 +390,7 @@ impl Node {
     }
 
     async fn hand_over(&self) {
-        if !self.leadership().is_leader {
+        if !self.leadership().is_leader || !self.inner.has_own_directory().await {
             return;
         }
 
@@ -442,7 +420,11 @@ impl Node {
         self.tasks.wait().await;
 
         // Last, when consensus has stopped and applies no more entries.
-        self.inner.save_last_entries().await;
+        if self.inner.is_frozen() && self.inner.fatal_error.borrow().is_none() {
+            // A signal has come before the member could restart by itself.
+            self.inner.save().await;
+        }
+        self.inner.fail(FatalError::Consensus("consensus has stopped".to_owned()));
         let store = Arc::clone(&self.inner.store);
         match executor::blocking(move || store.flush()).await {
             Ok(Ok(())) => {}

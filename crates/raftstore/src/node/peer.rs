@@ -10,9 +10,10 @@
 //! ```
 
 use super::Node;
+use super::recovery::State;
 use crate::executor;
 use crate::log::EntryId;
-use crate::raft::{ConsensusError, PeerError, Rejection, members, wire_member};
+use crate::raft::{ConsensusError, PeerError, Rejection, members};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
 use parking_lot::RwLock;
@@ -28,15 +29,7 @@ type PeerResult<T> = std::result::Result<T, PeerError>;
 impl Node {
     /// Returns the members of the cluster. The caller may be unknown.
     pub fn introduce_for_peer(&self) -> wire::IntroduceResponse {
-        let known = self.inner.known_members();
-        let members = known.iter().map(|known| wire_member(known.id, &known.member)).collect();
-        wire::IntroduceResponse {
-            cluster: self.inner.identity.cluster,
-            members,
-            fresh: self.inner.has_no_data(),
-            no_space: self.is_full(),
-            log: Some(self.inner.log_status()),
-        }
+        self.inner.introduce()
     }
 
     /// Returns the members of the cluster, confirmed by a quorum, to a member that has no leader.
@@ -44,7 +37,7 @@ impl Node {
     /// # Errors
     /// [`PeerError::Rejected`] if no quorum confirms them.
     pub async fn members_for_peer(&self, _: wire::MembersRequest) -> PeerResult<wire::MembersResponse> {
-        self.inner.linearizable_members().await
+        self.inner.confirm_members().await
     }
 
     /// Handles the append stream of a leader.
@@ -52,8 +45,12 @@ impl Node {
         &self,
         requests: BoxStream<'static, PeerResult<wire::AppendRequest>>,
     ) -> BoxStream<'static, PeerResult<wire::AppendResponse>> {
-        let admitted = stream::once(self.inner.bootstrap.may_follow().map(|()| requests)).flatten();
-        let requests = admitted.take_until(self.stopped()).boxed();
+        // A directory without an ID must not acknowledge anything in the name of the member that was here before.
+        let in_raft = self.inner.recovery.wait_for(State::is_in_raft);
+        let inner = Arc::clone(&self.inner);
+        let requests =
+            requests.take_while(move |_| std::future::ready(inner.recovery.state() != State::Rejoining));
+        let requests = stream::once(in_raft.map(|()| requests)).flatten().take_until(self.stopped()).boxed();
         self.inner.consensus.append(requests).take_until(self.stopped()).boxed()
     }
 
@@ -89,7 +86,7 @@ impl Node {
         &self,
         requests: BoxStream<'static, PeerResult<wire::InstallSnapshotRequest>>,
     ) -> PeerResult<wire::InstallSnapshotResponse> {
-        if !self.inner.bootstrap.may_follow_now() {
+        if !self.inner.recovery.state().is_in_raft() {
             return Err(unavailable("it may have lost its data, and asks the other members first"));
         }
         self.inner.consensus.install_snapshot(requests).await

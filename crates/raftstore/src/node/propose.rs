@@ -5,7 +5,7 @@ use super::check::check_forwarded;
 use super::{Inner, NodeError, Result, spans};
 use crate::raft::{ConsensusError, Lag, Leadership, PeerError, Rejection};
 use crate::state_machine::auth::{AuthError, Rights};
-use crate::state_machine::{CommandError, CommandResponse, changes_no_keys};
+use crate::state_machine::{CommandError, CommandResponse};
 use crate::store::ApplyResult;
 use bytes::Bytes;
 use pintle_storage::{Error, Reason};
@@ -93,12 +93,12 @@ impl Inner {
         Ok(command)
     }
 
-    /// Rejects a change of keys after the log of a sole voter was deleted.
+    /// Rejects every write of a frozen member, except for the one with which it leaves Raft.
     fn check_writable(&self, body: &command::Command) -> std::result::Result<(), Reason> {
-        if changes_no_keys(body) {
-            return Ok(());
+        if self.is_frozen() && !matches!(body, command::Command::ClusterVersion(_)) {
+            return Err(Reason::Unavailable(self.recovery_status().unwrap_or_default().into()));
         }
-        self.write_refusal.get().map_or(Ok(()), |&refusal| Err(Reason::Unavailable(refusal.into())))
+        Ok(())
     }
 
     async fn propose_counted(

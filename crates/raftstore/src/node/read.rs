@@ -98,6 +98,10 @@ impl Inner {
     /// Whether all acknowledged writes are applied here without asking anybody. This holds if this member is the only
     /// voter and has applied an entry of its current term, because it acknowledges only applied writes.
     pub(super) fn is_current(&self) -> bool {
+        if self.is_frozen() {
+            return self.is_sole_voter();
+        }
+
         let applied_term = self.store.applied().map(|entry_id| entry_id.term);
         applied_term.is_some() && self.consensus.sole_voter_term() == applied_term
     }

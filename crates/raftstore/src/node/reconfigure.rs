@@ -58,6 +58,9 @@ impl Inner {
                 find(*id)?;
                 self.remove(&members, *id, &options).await
             }
+            Some(Change::Replace(replacement)) => {
+                self.replace(&members, find(replacement.old)?, replacement.new).await
+            }
             Some(Change::Update(member)) => {
                 self.update_as_leader(&members, &find(member.id)?.member, member, request.updated()).await
             }
@@ -113,6 +116,37 @@ impl Inner {
 
         self.consensus.remove(id).await.map_err(NodeError::from_write)?;
         CrashPoint::MemberRemoved.reach();
+        Ok(())
+    }
+
+    /// Replaces a member that has lost its directory by a learner, which gets the old role when it has caught up.
+    async fn replace(&self, members: &[MemberStatus], old: &MemberStatus, new: u64) -> Result<()> {
+        if members.iter().any(|member| {
+            member.id != old.id && (member.id == new || member.member.peer_urls == old.member.peer_urls)
+        }) {
+            return Err(NodeError::PeerUrlExists);
+        }
+
+        // A process with copied flags must not evict a member that runs.
+        let asked = Instant::now();
+        tokio::time::sleep(self.timeouts.election / 2).await;
+        if old.id == self.identity.member
+            || self.consensus.last_ack_age(old.id).is_some_and(|age| age <= asked.elapsed())
+        {
+            return Err(NodeError::PeerUrlExists);
+        }
+
+        let remains_voter = |member: &MemberHealth| member.role == Role::Voter && member.id != old.id;
+        self.check_health(members, |health| check_voters(health, remains_voter)).await?;
+
+        let joins_as_voter = role(old) != Role::Learner;
+        let learner = Member { peer_urls: old.member.peer_urls.clone(), joins_as_voter, ..Member::default() };
+        self.consensus.replace(old.id, new, learner).await.map_err(NodeError::from_write)?;
+        tracing::warn!(
+            old = format!("{:x}", old.id),
+            new = format!("{new:x}"),
+            "replaced a member that has lost its data directory"
+        );
         Ok(())
     }
 

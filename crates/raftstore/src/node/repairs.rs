@@ -3,6 +3,7 @@
 
 use super::data_dir::DataDirError;
 use super::member_file::MemberFile;
+use super::recovery::State;
 use crate::files::{Files, SystemFiles, read_small_file, remove_if_exists};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -71,12 +72,17 @@ impl MemberFile {
         Ok(accepted.is_ok_and(|accepted| accepted == loss.as_bytes()))
     }
 
-    /// Records that the member has no doubt and reports no loss. Blocks.
-    pub(super) fn end_doubt(&self) -> Result<(), DataDirError> {
-        self.change(|contents| {
-            contents.doubt = None;
-            contents.loss = None;
-        })?;
+    /// Whether an operator has accepted the loss that the member has reported last. Blocks.
+    pub(super) fn is_loss_accepted(&self) -> io::Result<bool> {
+        self.contents().loss.map_or(Ok(false), |loss| self.is_accepted(&loss))
+    }
+
+    /// Stores the state of recovery. The acceptance of a loss ends with the doubt. Blocks.
+    pub(super) fn write_state(&self, state: State) -> Result<(), DataDirError> {
+        self.change(|contents| contents.set_state(state))?;
+        if state.doubt().is_some() {
+            return Ok(());
+        }
 
         // Only now: a crash in between must not ask the operator again.
         let removed = remove_if_exists(&*self.directory, ACCEPTED_LOSS_FILE);

@@ -125,7 +125,7 @@ fn is_mixed(data_dir: &Path, marker: &str) -> io::Result<bool> {
 
 /// The marker for the cluster in `member.json`, unless the identity is lost.
 fn cluster_marker_of(data_dir: &Path) -> io::Result<Option<String>> {
-    let files = Arc::new(SystemFiles::of_data_dir(data_dir));
+    let files = Arc::new(SystemFiles::existing(data_dir));
     let member_file = MemberFile::read(files, data_dir).map_err(io::Error::other)?;
     Ok(member_file.identity().map(|identity| cluster_marker(identity.cluster)))
 }

@@ -5,10 +5,10 @@
 //! |---|---|
 //! | `member.json`, its copy, the witness of the log | written again from memory |
 //! | a snapshot | set aside; `retention` writes a new one from the state |
-//! | the log, the state database | the member stops, and its next start repairs them, see `restart` |
+//! | the log, the state database | the member freezes, and its next start repairs them, see `recovery` |
 
 use super::Inner;
-use super::member_file::RecordedPeers;
+use super::member_file::{Owner, RecordedPeers};
 use super::repairs::Part;
 use crate::executor;
 use crate::log::{self, EntryId, Scrubbed};
@@ -46,7 +46,7 @@ pub(super) async fn scrub(inner: Arc<Inner>) {
 
         pass.bytes = 0;
         if let Some((part, details)) = pass.run().await {
-            pass.inner.stop_for_repair(part, details).await;
+            pass.inner.report_damage(part, details).await;
             return;
         }
     }
@@ -161,22 +161,23 @@ impl Pass {
         work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
     ) -> Result<T, Interruption> {
         // The scrub would take the files of a restored backup for damaged ones, and overwrite them.
-        let done = self.inner.on_disk_unless_replaced(work).await.map_err(Interruption::Error)?;
-        done.ok_or_else(|| Interruption::Damage("the data directory was replaced".to_owned()))
+        let done = self.inner.on_disk(|inner| match inner.missing_file()? {
+            Some((_, details)) => Ok(Err(Interruption::Damage(details))),
+            None => work(inner).map(Ok),
+        });
+        done.await.map_err(Interruption::Error)?
     }
 }
 
 /// Follows up on reads that have failed, and keeps the peers in `member.json` up to date, on which a repair relies.
 pub(super) async fn watch(inner: Arc<Inner>) {
     let mut recorded_at = None;
-    let mut checked_at = 0;
     let mut has_failed = false;
 
     loop {
         let applied = inner.consensus.progress().applied;
         let counters = inner.store.counters();
-        // A member that has lost its log passes through earlier memberships while it catches up.
-        let membership = inner.store.membership().filter(|_| inner.consensus.doubt().is_none());
+        let membership = inner.store.membership();
         let membership_at = membership.as_ref().map(|(entry_id, _)| *entry_id);
         let has_work = recorded_at != membership_at
             || inner.store.has_failed_read()
@@ -194,11 +195,9 @@ pub(super) async fn watch(inner: Arc<Inner>) {
             recorded_at = membership_at.filter(|_| outcome.is_ok());
         }
 
-        // A busy member can't wait for the scrub, because it would acknowledge writes to a deleted log for hours.
-        let damage = if applied == checked_at { inner.known_damage() } else { inner.find_damage().await };
-        checked_at = applied;
-        if let Some((part, details)) = damage {
-            inner.stop_for_repair(part, details).await;
+        // This can't wait for the scrub, because the member would acknowledge writes to a deleted log for hours.
+        if let Some((part, details)) = inner.find_damage().await {
+            inner.report_damage(part, details).await;
             return;
         }
         inner.next_tick_or_entry(applied, BUSY_TICK, IDLE_TICK).await;
@@ -212,12 +211,27 @@ impl Inner {
         in_log.or_else(|| self.store.damage().map(|details| (Part::State, details)))
     }
 
-    /// As [`known_damage`](Self::known_damage), and also a log that was deleted.
+    /// As [`known_damage`](Self::known_damage), and also files that were deleted or replaced.
     pub(super) async fn find_damage(self: &Arc<Self>) -> Option<(Part, String)> {
-        if self.is_log_deleted().await {
-            return Some((Part::Log, "its newest segment is missing".to_owned()));
-        }
-        self.known_damage()
+        let missing = self.on_disk(Inner::missing_file).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "can't check whether the files of this member still exist");
+            None
+        });
+        missing.or_else(|| self.known_damage())
+    }
+
+    /// Describes `member.json` or the end of the log, if a start would not find it. Writes to a deleted log still
+    /// succeed, so only this check shows the deletion. Blocks.
+    pub(super) fn missing_file(&self) -> io::Result<Option<(Part, String)>> {
+        let (part, details) = match self.member_file.owner()? {
+            Owner::Other => (Part::Member, "the data directory was replaced"),
+            _ if !self.log_scrubber.is_end_in_place()? => {
+                (Part::Log, "the end of the log was deleted or replaced")
+            }
+            Owner::Nobody => (Part::Member, "member.json and its copy are missing"),
+            Owner::This => return Ok(None),
+        };
+        Ok(Some((part, details.to_owned())))
     }
 
     /// Runs work that blocks on the disk.
@@ -227,20 +241,6 @@ impl Inner {
     ) -> io::Result<T> {
         let inner = Arc::clone(self);
         executor::blocking(move || work(&inner)).await.map_err(io::Error::other)?
-    }
-
-    /// As [`on_disk`](Self::on_disk), but does nothing and returns `None` if the data directory was replaced.
-    pub(super) async fn on_disk_unless_replaced<T: Send + 'static>(
-        self: &Arc<Self>,
-        work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
-    ) -> io::Result<Option<T>> {
-        let guarded = |inner: &Inner| {
-            if inner.data_dir.is_replaced() {
-                return Ok(None);
-            }
-            work(inner).map(Some)
-        };
-        self.on_disk(guarded).await
     }
 
     /// Blocks.
@@ -255,7 +255,11 @@ impl Inner {
 
     /// Records the other members, whom this one has to ask if it loses its state and its log.
     fn record_peers(&self, entry_id: EntryId, membership: Bytes) -> io::Result<()> {
-        let others = members(membership)?.into_iter().filter(|(id, _)| *id != self.identity.member);
+        let mut members = members(membership)?;
+        // A member that has joined with a new ID passes through the memberships from before that.
+        let Some(own) = members.remove(&self.identity.member) else { return Ok(()) };
+        // The member that it replaces has its URLs.
+        let others = members.into_iter().filter(|(_, other)| other.peer_urls != own.peer_urls);
         let peers = RecordedPeers {
             index: entry_id.index,
             urls: others.map(|(id, other)| (id, other.peer_urls)).collect(),
@@ -263,9 +267,7 @@ impl Inner {
 
         let recorded = self.member_file.change(|contents| {
             // A state that was rebuilt passes through earlier memberships.
-            let is_outdated =
-                |before: &RecordedPeers| before.index <= peers.index && before.urls != peers.urls;
-            if contents.peers.as_ref().is_none_or(is_outdated) {
+            if contents.peers.as_ref().is_none_or(|before| before.index <= peers.index) {
                 contents.peers = Some(peers);
             }
         });

@@ -1,18 +1,14 @@
 //! Start of a member: data directory, log, state, and then consensus.
 
-use super::bootstrap::{Bootstrap, complete_bootstrap};
 use super::data_dir::{DataDir, DataDirError};
-use super::identity::{Identity, member_id};
+use super::identity::member_id;
 use super::ids::IdGenerator;
 use super::leases::{LeaseExpiry, revoke_expired_leases};
 use super::local_data_dir::LocalDataDir;
-use super::member_file::MemberFile;
 use super::read::{LinearizableReads, complete_start, confirm_reads};
+use super::recovery::Recovery;
 use super::telemetry::{self, NodeCounters};
-use super::{
-    FatalError, Inner, Node, alarms, data_loss, disk_stall, doubt, integrity, join, maintenance, members,
-    recovery, removed_member, scrub, versions,
-};
+use super::{FatalError, Inner, Node, alarms, disk_stall, integrity, maintenance, members, scrub, versions};
 use crate::log::{self, Log};
 use crate::raft::{Consensus, ConsensusError, DiskQuota, Member, Peers, RaftTimeouts, Transport};
 use crate::store::{self, Store};
@@ -45,6 +41,8 @@ pub struct Options {
     /// Whether the data is thrown away after a test. The only initial member then does not wait for a cluster that it
     /// may have been in.
     pub is_disposable: bool,
+    /// Whether a member that has lost its data directory replaces itself by a new member, without an operator.
+    pub replaces_lost_member: bool,
     /// Timeouts of consensus.
     pub timeouts: RaftTimeouts,
     /// Limits of requests.
@@ -82,6 +80,13 @@ pub struct ResourceLimits {
     pub max_cluster_version: Option<NonZeroU32>,
 }
 
+impl ResourceLimits {
+    /// The newest cluster version that a member with these limits agrees to.
+    pub(super) fn supported_cluster_version(&self) -> u32 {
+        self.max_cluster_version.map_or(u32::MAX, NonZeroU32::get).min(versions::CLUSTER_VERSION_MAX)
+    }
+}
+
 impl Default for ResourceLimits {
     fn default() -> ResourceLimits {
         ResourceLimits {
@@ -117,41 +122,19 @@ pub enum StartError {
     /// The flags do not contain this member.
     #[error("--name={0} is not among the members of --initial-cluster")]
     NotAMember(String),
-    /// The member has lost its data directory, and knows no other member that could help it to recover.
+    /// The cluster can't use this directory.
+    #[error(transparent)]
+    Refused(FatalError),
+    /// The directory has data, but nothing says whose it is.
     #[error(
-        "member {member:x} has been in this cluster before, and its data directory is empty or outdated. Add the other \
-         members to --initial-cluster and start it again: it then gets its data from them"
-    )]
-    LostDataDir {
-        /// Member ID.
-        member: u64,
-    },
-    /// The member has data but no identity, and no other member has said who it is.
-    #[error(
-        "{0}; this member gets its identity back when another member of --initial-cluster runs and knows it"
+        "{0}, and neither can its copy, so the data in this directory may be that of any member. Repair the disk, or put \
+         one of the two files back. If they are lost, move all files away: the member then gets the data from the other \
+         members of --initial-cluster. If there are none, restore a backup"
     )]
     NoIdentity(DataDirError),
-    /// The member has data but no identity, and its flags name nobody whom it could ask.
-    #[error("{0}; add the other members to --initial-cluster, or restore a backup if there are none")]
-    NoIdentityOrPeers(DataDirError),
-    /// The member has lost its vote, and not all other voters say in which terms it may have voted.
-    #[error(
-        "member {member:x} has lost its log or its data directory, and must hear from all other voters before it can \
-         recover. It waits for {missing}. If this member's disk is not mounted, mount it. Otherwise start what is \
-         missing, or remove it (`pintle ctl member remove`). If a majority is gone for good, restore a backup"
-    )]
-    NoTerm {
-        /// Member ID.
-        member: u64,
-        /// The voters that have not responded, with the reason.
-        missing: String,
-    },
-    /// The member has lost data, and is no longer in its cluster.
-    #[error("{}", FatalError::Removed { member: *member })]
-    Removed {
-        /// Member ID.
-        member: u64,
-    },
+    /// The member can't open its files without the other members. Contains what it misses, and the choices.
+    #[error("{0}")]
+    Waiting(String),
     /// The only member of a cluster has lost its whole log.
     #[error(
         "{} is empty, but member {member:x} has had a log, and its cluster has no other member. If the log is on another \
@@ -229,9 +212,8 @@ impl StartError {
         match self {
             StartError::DataDir(DataDirError::Foreign { .. })
             | StartError::LostEntries { is_read_error: false, .. }
-            | StartError::Removed { .. }
+            | StartError::Refused(_)
             | StartError::NotAMember(_)
-            | StartError::LostDataDir { .. }
             | StartError::Outdated { .. } => true,
             StartError::DataDir(_)
             | StartError::Log(_)
@@ -239,9 +221,8 @@ impl StartError {
             | StartError::Consensus(_)
             | StartError::LostLog { .. }
             | StartError::LostEntries { .. }
-            | StartError::NoTerm { .. }
+            | StartError::Waiting(_)
             | StartError::NoIdentity(_)
-            | StartError::NoIdentityOrPeers(_)
             | StartError::NotAdded(_)
             | StartError::NoResponse(_)
             | StartError::NoSnapshot { .. }
@@ -251,12 +232,7 @@ impl StartError {
 
     /// Whether a repair needs other members that do not respond yet. The start should be repeated until they do.
     pub fn awaits_other_members(&self) -> bool {
-        matches!(
-            self,
-            StartError::NoIdentity(_)
-                | StartError::NoTerm { .. }
-                | StartError::NoSnapshot { has_others: true, .. }
-        )
+        matches!(self, StartError::Waiting(_) | StartError::NoSnapshot { has_others: true, .. })
     }
 }
 
@@ -288,33 +264,31 @@ impl Node {
         options: Options,
         transport: &dyn Transport,
     ) -> Result<Node, StartError> {
+        if !options.members.contains_key(&options.name) {
+            return Err(StartError::NotAMember(options.name));
+        }
         // A start needs some space even if other programs have filled the disk.
         if let Err(error) = data_dir.set_reserve(0) {
             tracing::warn!(%error, "can't release the reserved disk space; the start may fail on a full disk");
         }
 
-        let mut member_file = MemberFile::open(&*data_dir)?;
-        member_file.since_epoch = options.since_epoch;
-        let member_file = Arc::new(member_file);
-
-        let (identity, knows_term) = join::identify(&*data_dir, &member_file, &options, transport).await?;
+        let recovery = Recovery::new(Arc::clone(&data_dir), &options, transport)?;
+        recovery.identify().await?;
         data_dir.guard_against_etcd();
-
+        let (log, store) = recovery.open().await?;
+        let identity = recovery.identity();
         let peers = transport.peers(identity.cluster, identity.member);
-        let (log, store) =
-            recovery::open(&data_dir, &member_file, &identity, knows_term, &options, transport, &*peers)
-                .await?;
 
         // Long enough for a founder to hear from a cluster that it has been in before: a leader sends heartbeats, and
         // other members make contact within one election timeout after the last heartbeat.
         let may_be_contacted = transport.is_networked() && !options.is_disposable;
         let founder_delay = if may_be_contacted { options.timeouts.election * 3 / 2 } else { Duration::ZERO };
-        let parts = Components { data_dir, member_file, identity, log, store, peers, founder_delay };
+        let parts = Components { recovery, log, store, peers, founder_delay };
         Node::assemble(parts, options).await
     }
 
     async fn assemble(parts: Components, options: Options) -> Result<Node, StartError> {
-        let Components { data_dir, member_file, identity, log, store, peers, founder_delay } = parts;
+        let Components { recovery, log, store, peers, founder_delay } = parts;
         versions::check(store.cluster_version(), options.resource_limits.max_cluster_version)?;
 
         let disk_quota = DiskQuota::default();
@@ -324,8 +298,7 @@ impl Node {
         let log_rotation = Arc::clone(log.rotation());
         let log_scrubber = log.scrubber();
         let has_data = log.range().is_some() || store.applied().is_some();
-        let bootstrap = Bootstrap::of(&options, &identity, member_file.bootstrap_state(), has_data);
-
+        let identity = recovery.identity();
         let consensus = Consensus::start(
             identity.member,
             options.timeouts,
@@ -336,12 +309,11 @@ impl Node {
         )
         .await?;
 
-        // Before the election timer is started below: a member that may have lost its data must not campaign.
-        consensus.set_doubt(member_file.contents().doubt);
-        if !bootstrap.is_complete() {
-            consensus.disable_elections();
-        } else if !options.existing {
-            consensus.initialize(bootstrap.initial_members().clone()).await?;
+        // This changes only a member that has never had a vote or an entry. It also waits until the membership is known.
+        let state = recovery.state();
+        let initial_members = recovery.initial_members();
+        if state.is_in_raft() && !options.existing && (has_data || !initial_members.is_empty()) {
+            consensus.initialize(initial_members).await?;
         }
 
         let (reads, read_queue) = LinearizableReads::new();
@@ -361,10 +333,9 @@ impl Node {
             log_rotation,
             log_scrubber,
             disk_quota,
-            bootstrap,
-            data_dir,
-            member_file,
-            doubt_reason: parking_lot::Mutex::new("it asks the other members".to_owned()),
+            data_dir: recovery.fenced_data_dir(),
+            member_file: Arc::clone(&recovery.member_file),
+            recovery,
             reads,
             large_reads: Arc::new(tokio::sync::Semaphore::new(super::kv::LARGE_READS_MAX)),
             password_hashes: Arc::new(tokio::sync::Semaphore::new(1)),
@@ -374,20 +345,23 @@ impl Node {
             started: Instant::now(),
             leader_lost: watch::Sender::new(false),
             fatal_error: watch::Sender::new(None),
-            is_damaged: false.into(),
-            prepared_repair: tokio::sync::OnceCell::new(),
-            write_refusal: OnceLock::new(),
+            is_voting_or_waited: false.into(),
             counters: NodeCounters::default(),
             since_epoch: options.since_epoch,
             changing: tokio::sync::Mutex::default(),
             no_new_members: OnceLock::new(),
         });
 
+        // This comes before the election timer: a member that may have lost data must not campaign.
+        inner.enter(state);
+
+        let stop = CancellationToken::new();
         let node = Node {
             inner: Arc::clone(&inner),
             tasks: TaskTracker::new(),
             streams_ending: CancellationToken::new(),
-            stop: CancellationToken::new(),
+            working: stop.child_token(),
+            stop,
             user: None,
             account: None,
         };
@@ -399,21 +373,13 @@ impl Node {
         node.run(maintenance::snapshot_and_purge_log(Arc::clone(&inner)));
         node.run(maintenance::watch_leadership(Arc::clone(&inner)));
         node.run(maintenance::watch_disk_space(Arc::clone(&inner)));
-        if !inner.bootstrap.is_complete() {
-            node.run(complete_bootstrap(Arc::clone(&inner), founder_delay));
-        }
-        if inner.consensus.doubt().is_some() {
-            node.run(doubt::resolve(Arc::clone(&inner)));
-        }
+        node.run_recovery(founder_delay);
         node.run(scrub::scrub(Arc::clone(&inner)));
         node.run(scrub::watch(Arc::clone(&inner)));
-        node.run(data_loss::stop_on_loss(Arc::clone(&inner)));
-        node.run(data_loss::contact_members_without_leader(Arc::clone(&inner)));
         node.run(disk_stall::watch(Arc::clone(&inner)));
         let consensus = inner.consensus.clone();
         node.run(async move { consensus.run_timers().await });
         node.run(members::complete_changes(Arc::clone(&inner)));
-        node.run(removed_member::watch(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));
         node.run(versions::raise(Arc::clone(&inner)));
         node.run(telemetry::measure_round_trips(Arc::clone(&inner)));
@@ -421,11 +387,20 @@ impl Node {
         Ok(node)
     }
 
-    /// Runs a background task until the member stops.
+    /// Runs a background task until the member stops or leaves Raft.
     pub(super) fn run(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let stop = self.stop.clone();
+        self.run_until(&self.working, work);
+    }
+
+    pub(super) fn run_until(
+        &self,
+        stop: &CancellationToken,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let stop = stop.clone();
         self.tasks.spawn(async move {
             tokio::select! {
+                biased;
                 () = stop.cancelled() => {}
                 () = work => {}
             }
@@ -434,9 +409,7 @@ impl Node {
 }
 
 struct Components {
-    data_dir: Arc<dyn DataDir>,
-    member_file: Arc<MemberFile>,
-    identity: Identity,
+    recovery: Recovery,
     log: Log,
     store: Arc<Store>,
     peers: Arc<dyn Peers>,

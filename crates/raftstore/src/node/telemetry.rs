@@ -133,7 +133,7 @@ pub fn describe() {
     );
     describe_gauge!(
         "pintle_storage_in_doubt",
-        "Whether this member may have lost log entries, and has not got them back yet."
+        "Whether this member may have lost log entries or its data directory, and has not recovered yet."
     );
     describe_counter!("pintle_storage_scrubs_total", "Completed verifications of all files of this member.");
 
@@ -241,7 +241,7 @@ impl Node {
         }
         let repaired_at = self.inner.member_file.contents().repaired_at.unwrap_or_default();
         gauge!("pintle_storage_last_repair_timestamp_seconds").set(repaired_at as f64);
-        gauge!("pintle_storage_in_doubt").set(flag(self.inner.consensus.doubt().is_some()));
+        gauge!("pintle_storage_in_doubt").set(flag(self.recovery_status().is_some()));
         counter!("pintle_storage_scrubs_total").absolute(load(&counters.scrubs));
 
         for tenant in &self.rights().state().tenants {

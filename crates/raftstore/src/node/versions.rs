@@ -102,8 +102,7 @@ impl Node {
 
 impl Inner {
     fn max_cluster_version(&self) -> u32 {
-        let limit = self.resource_limits.max_cluster_version.map_or(u32::MAX, NonZeroU32::get);
-        limit.min(CLUSTER_VERSION_MAX)
+        self.resource_limits.supported_cluster_version()
     }
 
     /// Newest version that all members agree to.

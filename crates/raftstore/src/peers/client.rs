@@ -28,7 +28,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 /// gRPC connections to other members.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct GrpcTransport {
     tls: Option<Arc<MemberTls>>,
     advice: TlsAdvice,
@@ -74,6 +74,10 @@ impl raft::Transport for GrpcTransport {
                 Err(_) => Err(PeerError::TimedOut),
             }
         })
+    }
+
+    fn share(&self) -> Arc<dyn raft::Transport> {
+        Arc::new(self.clone())
     }
 
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers> {

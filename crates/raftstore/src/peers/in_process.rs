@@ -74,6 +74,10 @@ impl Transport for InProcessTransport {
         })
     }
 
+    fn share(&self) -> Arc<dyn Transport> {
+        Arc::new(self.clone())
+    }
+
     fn peers(&self, _: u64, member: u64) -> Arc<dyn Peers> {
         Arc::new(InProcessPeers { transport: self.clone(), from: member })
     }

@@ -468,7 +468,7 @@ mod tests {
             memory_limits: MemoryLimits::default(),
             compression: Compression::default(),
         };
-        let store = Store::open(options, || Ok::<_, crate::store::OpenError>(None)).unwrap();
+        let store = Store::open(options, |_| Ok::<_, crate::store::OpenError>(None)).unwrap();
         let mut network = Network::new(
             InProcessTransport::default().peers(1, 2),
             Arc::new(store),

@@ -62,6 +62,9 @@ pub trait Transport: Debug + Send + Sync {
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, IntroduceResponse>;
     /// Connections of a member with this ID to all others in the cluster.
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers>;
+    /// Another handle of this transport, which a member keeps while it runs.
+    fn share(&self) -> Arc<dyn Transport>;
+
     /// Whether members in other processes can send requests to this one.
     fn is_networked(&self) -> bool {
         true

@@ -23,7 +23,7 @@ use std::ops::Range;
 /// Entries that a member may have acknowledged, and no longer has. Until it has caught up, it votes as if it still had
 /// them. Otherwise it could help to elect a leader that lacks a committed entry (Alagappan and others, "Protocol-Aware
 /// Recovery for Consensus-Based Storage", FAST 2018).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Doubt {
     /// None of the entries is later than this one. Its index is `u64::MAX` if only the term is known.
     pub through: EntryId,
@@ -32,9 +32,13 @@ pub struct Doubt {
 }
 
 impl Doubt {
-    /// The doubt of a member that knows only that it has never been in a later term.
-    pub(crate) fn about_term(term: u64) -> Doubt {
-        Doubt { through: EntryId { term, index: u64::MAX }, is_damage: true }
+    /// Any entry may be lost.
+    pub(crate) const UNBOUNDED: Doubt =
+        Doubt { through: EntryId { term: u64::MAX, index: u64::MAX }, is_damage: true };
+
+    /// The same doubt, without the entries after `last`.
+    pub(crate) fn up_to(self, last: EntryId) -> Doubt {
+        Doubt { through: self.through.min(last), ..self }
     }
 
     /// A doubt that covers both.

@@ -3,7 +3,7 @@
 use super::shared::StoreState;
 use super::{InstallError, MemoryLimits, OpenError, Options};
 use crate::counters::Counters;
-use crate::disk::{BufferedDisk, Cause, Disk};
+use crate::disk::{BufferedDisk, Cause, Disk, DiskError};
 use crate::key_index::{KeyIndex, LeaseRecord, Record, Span};
 use crate::records::{DiskBuilder, LoadError, Records, StateMetadata};
 use crate::snapshots::{self, SnapshotError, SnapshotFile};
@@ -16,11 +16,16 @@ use std::sync::atomic::Ordering;
 pub(super) fn open<E: From<OpenError>>(
     options: &Options,
     counters: &Arc<Counters>,
-    needed: impl FnOnce() -> Result<Option<u64>, E>,
+    needed: impl FnOnce(Option<&DiskError>) -> Result<Option<u64>, E>,
 ) -> Result<(StoreState, Option<SnapshotFile>), E> {
     let mut damaged = Vec::new();
     let loaded = from_disk(options, counters, &mut damaged)?;
-    Ok(choose(needed()?, loaded, options, counters, damaged)?)
+    let needed = needed(loaded.as_ref().err())?;
+    let disk = loaded.unwrap_or_else(|error| {
+  tracing::error!(%error, "can't open the state database; a new one is built from a snapshot and the log");
+  None
+});
+    Ok(choose(needed, disk, options, counters, damaged)?)
 }
 
 /// Uses the state database if it reaches `needed` and the newest snapshot, otherwise a snapshot.
@@ -75,12 +80,12 @@ fn choose(
 }
 
 /// Loads the newest state database. A damaged one is set aside and an incomplete one removed. One that can't be read
-/// now, for example because the disk is full, stays.
+/// now, for example because the disk is full, stays, and is the inner error.
 fn from_disk(
     options: &Options,
     counters: &Arc<Counters>,
     damaged: &mut Vec<String>,
-) -> Result<Option<StoreState>, OpenError> {
+) -> Result<Result<Option<StoreState>, DiskError>, OpenError> {
     // After a database is removed or set aside, the one before it is tried: a crash during a defragmentation or an
     // installation leaves two.
     let mut is_first = true;
@@ -93,27 +98,23 @@ fn from_disk(
         is_first = false;
 
         let loaded = match opened {
-            Ok(None) => return Ok(None),
+            Ok(None) => return Ok(Ok(None)),
             Ok(Some(disk)) => load(disk, options, counters),
             Err(error) => Err(error.into()),
         };
 
         match loaded {
-            Ok(Some(state)) => return Ok(Some(state)),
+            Ok(Some(state)) => return Ok(Ok(Some(state))),
             Ok(None) => {
                 tracing::info!("removed an incomplete state database");
                 options.volume.remove_newest()?;
             }
             Err(LoadError::Disk(error)) if error.cause == Cause::System => {
-                tracing::error!(
-                    %error,
-                    "can't open the state database; it is kept, and a new one is built from a snapshot and the log"
-                );
                 damaged.push(format!("the state database: {error}"));
                 if error.is_read() {
                     counters.disks_missing.fetch_add(1, Ordering::Relaxed);
                 }
-                return Ok(None);
+                return Ok(Err(error));
             }
             Err(unusable) => {
                 let name = options.volume.set_aside()?;

@@ -27,8 +27,8 @@ struct UserTokens {
 }
 
 impl Tokens {
-    /// Adds the token of a login that was applied.
-    pub(super) fn add(&self, login: &Login) {
+    /// Adds the token of a login.
+    pub(crate) fn add(&self, login: &Login) {
         let mut users = self.0.lock();
         let tokens = users.entry(login.user.clone()).or_default();
         tokens.password = Bytes::copy_from_slice(&login.password);

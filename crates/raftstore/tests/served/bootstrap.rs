@@ -2,7 +2,7 @@
 //! vote.
 
 use super::members::{Members, STABLE};
-use crate::fixtures::{TIMEOUT, count_keys, failure, get, put};
+use crate::fixtures::{TIMEOUT, count_keys, get, put};
 use pintle_wire::etcdserverpb::RangeRequest;
 use pintle_wire::pintle::peer::VoteRequest;
 use tokio::time::timeout;
@@ -38,8 +38,7 @@ async fn a_member_that_lost_its_data_does_not_vote_even_if_it_starts_first() {
 
     // There is no leader while only the member that lags could become one.
     members.restart(behind).await;
-    let why = failure(members.node(lost)).await;
-    assert!(why.contains("the data directory is empty"), "{why}");
+    members.await_advice(lost, "the data directory is empty").await;
     assert!(!members.node(behind).leadership().is_leader);
 
     members.stop(lost).await;
@@ -49,6 +48,7 @@ async fn a_member_that_lost_its_data_does_not_vote_even_if_it_starts_first() {
     assert_eq!(count_keys(members.node(behind), get("key")).await, 1);
 
     members.restart(lost).await;
+    members.await_rejoin(lost).await;
     assert_eq!(count_keys(members.node(lost), get("key")).await, 1);
 }
 
@@ -62,6 +62,7 @@ async fn a_member_that_starts_late_is_accepted_by_the_leader_and_votes() {
     members.node((late + 1) % 3).put(put("key", "v")).await.unwrap();
 
     members.restart(late).await;
+    members.await_rejoin(late).await;
     timeout(TIMEOUT, members.announce(late)).await.unwrap();
     assert_eq!(count_keys(members.node(late), get("key")).await, 1);
 
@@ -105,8 +106,7 @@ async fn two_members_without_data_do_not_initialize_a_cluster_while_the_third_ma
     members.restart(leader).await;
     // It knows them, and none of its data is erased.
     for index in [lost, empty] {
-        let why = failure(members.node(index)).await;
-        assert!(why.contains("the data directory is empty"), "{why}");
+        members.await_advice(index, "the data directory is empty").await;
     }
     assert_eq!(count_keys(members.node(leader), RangeRequest { serializable: true, ..get("key") }).await, 1);
 }

@@ -3,7 +3,7 @@
 use super::members::{self, Members};
 use crate::copy_directory;
 use crate::fixtures::{TIMEOUT, count_keys, failure, get, options, put};
-use pintle_raftstore::node::{Node, NodeError, Options, StartError};
+use pintle_raftstore::node::{FatalError, Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
 use pintle_testkit::eventually;
@@ -65,7 +65,10 @@ async fn a_wiped_founder_does_not_found_a_second_cluster() {
 
     // It remembers that when nobody contacts it.
     members.stop_all().await;
-    assert!(matches!(start_error(&members, 0, as_founder).await, StartError::LostDataDir { .. }));
+    assert!(matches!(
+        start_error(&members, 0, as_founder).await,
+        StartError::Refused(FatalError::LostDataDir { .. })
+    ));
 }
 
 /// The first vote request can come later than the founder waits, and a learner sends none.
@@ -162,8 +165,8 @@ async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() 
     members.stop(0).await;
 
     members.restart(2).await;
-    let error = async || start_error(&members, added, |options| options.existing = true).await.to_string();
-    eventually!(error().await.contains("no quorum"), "only the member that is behind responds").await;
+    members.restart_with(added, |options| options.existing = true).await;
+    members.await_advice(added, "waits for a majority").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -188,13 +191,61 @@ async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
     fs::rename(&copy, &path).unwrap();
 
     members.restart(follower).await;
-    assert!(failure(members.node(follower)).await.contains("empty or outdated"));
-    assert!(members.node(follower).awaits_repair());
+    let old = members.id(follower);
+    members.await_advice(follower, "empty or outdated").await;
+
+    // It remembers that, and no longer counts for the quorum.
     members.stop(follower).await;
-    assert!(matches!(start_error(&members, follower, |_| {}).await, StartError::NoTerm { .. }));
+    members.restart(follower).await;
+    members.await_advice(follower, "waits for a majority").await;
 
     members.restart((leader + 2) % 3).await;
-    members.restart(follower).await;
-    eventually!(members.node(follower).votes_freely(), "the member catches up").await;
+    members.await_rejoin(follower).await;
+    assert_ne!(members.id(follower), old);
     assert_eq!(count_keys(members.node(follower), get("key")).await, 1);
+}
+
+async fn announced(count: usize) -> Members {
+    let members = Members::start(count).await;
+    for index in 0..count {
+        members.announce_until_done(index).await;
+    }
+    members
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_may_not_replace_itself_waits_for_the_operator() {
+    let mut members = announced(3).await;
+    let leader = members.leader().await;
+    let lost = (leader + 1) % 3;
+    let old = members.id(lost);
+    members.wipe(lost).await;
+    members.restart_with(lost, |options| options.replaces_lost_member = false).await;
+    members.await_advice(lost, &format!("pintle ctl member remove {old:x}")).await;
+
+    // A member that the operator has removed does not add itself, whatever its flags allow.
+    members.node(leader).remove_member(old).await.unwrap();
+    members.stop(lost).await;
+    members.restart(lost).await;
+    members.await_advice(lost, "the cluster has no member with the peer URLs").await;
+
+    let new = members.node(leader).add_member(vec![members.peer_urls()[lost].clone()], false).await.unwrap();
+    members.await_rejoin(lost).await;
+    assert_eq!(members.id(lost), new);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_process_with_copied_flags_does_not_replace_a_running_member() {
+    let members = announced(3).await;
+    let leader = members.leader().await;
+    let follower = (leader + 1) % 3;
+
+    let copied = options(&members.path(7), follower, members.peer_urls());
+    let second = Node::start(copied, &GrpcTransport::new(PeerTls::default()).unwrap()).await.unwrap();
+    eventually!(second.recovery_status().is_some_and(|status| status.contains("Peer URLs already exists")))
+        .await;
+    second.stop().await;
+
+    let listed = members.node(leader).members(true).await.unwrap();
+    assert!(listed.iter().any(|member| member.id == members.id(follower)), "{listed:?}");
 }

@@ -84,8 +84,13 @@ async fn a_removed_member_stops_and_says_why() {
     let gone = members.id(stopped);
     members.stop(stopped).await;
     remove_until_known(members.node(remaining), gone).await;
-    members.restart(stopped).await;
-    assert!(failure(members.node(stopped)).await.contains(&format!("member {gone:x} was removed")));
+    let flags = options(&members.path(stopped), stopped, members.peer_urls());
+    // On a busy machine, the response comes only after the start.
+    let why = match Node::start(flags, &GrpcTransport::new(PeerTls::default()).unwrap()).await {
+        Ok(node) => failure(&node).await,
+        Err(error) => error.to_string(),
+    };
+    assert!(why.contains(&format!("member {gone:x} was removed")));
 
     // The same applies to the leader, which the others replace.
     let gone = members.id(leader);
@@ -113,17 +118,16 @@ async fn a_member_without_its_data_gets_it_from_the_others() {
     let old = members.id(lost);
     members.wipe(lost).await;
 
-    // It may have voted for either of the others, so both have to respond.
+    // Only a majority without it can give it a new ID.
     members.stop(1).await;
-    let remote = GrpcTransport::new(PeerTls::default()).unwrap();
-    let result = Node::start(options(&members.path(lost), lost, members.peer_urls()), &remote).await;
-    assert!(matches!(result, Err(StartError::NoTerm { member, .. }) if member == old), "{result:?}");
-    assert!(!members.path(lost).join("member.json").exists(), "nothing is written");
+    members.restart(lost).await;
+    members.await_advice(lost, "waits for a majority").await;
 
     members.restart(1).await;
-    members.restart(lost).await;
-    eventually!(members.node(lost).votes_freely(), "the member catches up").await;
-    assert_eq!((members.id(lost), keys(members.node(lost)).await), (old, 1));
+    members.await_rejoin(lost).await;
+    assert_eq!(keys(members.node(lost)).await, 1);
+    let listed = members.node(lost).members(true).await.unwrap();
+    assert!(listed.len() == 3 && listed.iter().all(|member| member.id != old), "{listed:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -109,7 +109,6 @@ impl Members {
         let running = join_all(starting).await;
         members.running = running.into_iter().map(Some).collect();
 
-        join_all(members.client_urls.iter().map(|url| wait_listening(url))).await;
         members.leader().await;
 
         for index in 0..count {
@@ -165,6 +164,30 @@ impl Members {
         let mut options = options(&self.path(index), index, &self.peer_urls);
         change(&mut options);
         self.running[index] = Some(self.run_with(options, peer, client).await);
+    }
+
+    /// Waits until a running member without an ID is a voter. It is restarted if it asks for that, as its program would.
+    pub(crate) async fn await_rejoin(&mut self, index: usize) {
+        let node = self.node(index).clone();
+        let failure = tokio::select! {
+            () = wait_until_voting(&node) => None,
+            failure = node.failure() => Some(failure),
+        };
+        drop(node);
+
+        if let Some(failure) = failure {
+            assert!(failure.is_repaired_by_restart(), "{failure}");
+            self.stop(index).await;
+            self.restart(index).await;
+        }
+        eventually!(self.node(index).is_voter() && self.node(index).voter_sets().len() == 1).await;
+    }
+
+    /// Waits until a member says that it waits, with these words.
+    pub(crate) async fn await_advice(&self, index: usize, words: &str) {
+        let status = || self.node(index).recovery_status().unwrap_or_default();
+        eventually!(if status().contains(words) { Ok(()) } else { Err(status()) }).await;
+        assert!(!self.node(index).votes_freely());
     }
 
     /// Restarts a stopped member with a new peer URL.
@@ -270,7 +293,9 @@ impl Members {
         let served = [(client_socket, clients), (peer_socket, members)];
         for ((socket, routes), tls) in served.into_iter().zip(listener_tls) {
             let stop = closing.clone();
+            let url = socket.url.clone();
             serving.spawn(async move { serve(socket, tls, routes, stop).await.unwrap() });
+            wait_listening(&url).await;
         }
         Running { node, serving, closing }
     }

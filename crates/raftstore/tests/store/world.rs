@@ -58,7 +58,7 @@ impl World {
     }
 
     pub(crate) fn open(&self) -> Result<Store, OpenError> {
-        Store::open(self.options(), || Ok(self.needed))
+        Store::open(self.options(), |_| Ok(self.needed))
     }
 
     pub(crate) fn model(&self) -> Model {
@@ -154,7 +154,7 @@ impl World {
 
 /// Opens a store whose log has all entries.
 pub(crate) fn open_store(options: Options) -> Store {
-    Store::open(options, || Ok::<_, OpenError>(None)).unwrap()
+    Store::open(options, |_| Ok::<_, OpenError>(None)).unwrap()
 }
 
 /// Returns all keys at a revision. 0 is the current one.

@@ -14,7 +14,7 @@ pub struct IntroduceResponse {
     #[prost(message, optional, tag = "5")]
     pub log: ::core::option::Option<LogStatus>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LogStatus {
     #[prost(uint64, tag = "1")]
     pub member: u64,
@@ -30,6 +30,8 @@ pub struct LogStatus {
     pub is_unproven: bool,
     #[prost(uint64, tag = "7")]
     pub token_hash: u64,
+    #[prost(message, repeated, tag = "8")]
+    pub voter_sets: ::prost::alloc::vec::Vec<super::raft::Voters>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MembersRequest {}
@@ -195,7 +197,7 @@ pub struct ProposeResponse {
 pub struct ChangeMembershipRequest {
     #[prost(enumeration = "MemberPart", tag = "7")]
     pub updated: i32,
-    #[prost(oneof = "change_membership_request::Change", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "change_membership_request::Change", tags = "1, 2, 3, 4, 5, 6, 8")]
     pub change: ::core::option::Option<change_membership_request::Change>,
 }
 pub mod change_membership_request {
@@ -213,7 +215,16 @@ pub mod change_membership_request {
         Update(super::super::raft::Member),
         #[prost(message, tag = "6")]
         Alarm(super::CorruptAlarm),
+        #[prost(message, tag = "8")]
+        Replace(super::Replacement),
     }
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Replacement {
+    #[prost(uint64, tag = "1")]
+    pub old: u64,
+    #[prost(uint64, tag = "2")]
+    pub new: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CorruptAlarm {

@@ -7,7 +7,7 @@ use crate::simulation::SECOND;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_fakedisk::Disk;
-use pintle_raftstore::node::Node;
+use pintle_raftstore::node::{MemberFile, Node};
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -210,7 +210,9 @@ impl Mishaps {
             let Some(node) = host.node().filter(|node| node.votes_freely()) else { continue };
             let member = node.identity().member;
             // A member needs a moment to notice that its directory is gone.
-            if host.disk.member() != Some(member) {
+            if MemberFile::open(&host.disk).ok().and_then(|file| file.identity()).as_ref()
+                != Some(node.identity())
+            {
                 continue;
             }
 

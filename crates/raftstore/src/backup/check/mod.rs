@@ -13,8 +13,9 @@ use super::{BackupError, Progress};
 use crate::log::{self, EndCondition, EntryId, FoundLog, OpenError, WITNESS_FILE, WitnessLocation};
 use crate::node::local_data_dir::LocalDataDir;
 use crate::node::member_file::MemberJson;
-use crate::node::recovery::{has_no_peers, known_loss};
-use crate::node::{BootstrapState, Identity, MEMBER_FILE, MemberFile};
+use crate::node::recovery::State;
+use crate::node::recovery::open::{has_no_peers, known_loss};
+use crate::node::{Identity, MEMBER_FILE, MemberFile};
 use crate::raft;
 use crate::snapshots;
 use std::io;
@@ -83,10 +84,9 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     let identity = member_file.identity();
     let expected_start = match identity {
         Some(_) => checker.found.expected_start_with(&mut log, &member_file.contents()),
-        None => Ok(ExpectedStart::NeedsOthers(
-            "the identity of the member can't be read; it asks the other members of --initial-cluster for it: if there \
-             are none, restore a backup"
-                .to_owned(),
+        None => Ok(ExpectedStart::Fails(
+            "the identity of the member can't be read; put member.json back, or move all files away so that the member \
+             gets the data of the others: if there are none, restore a backup".to_owned(),
         )),
     };
     let expected_start =
@@ -270,7 +270,7 @@ impl FoundState {
         }
 
         let salvage = raft::salvage(log, applied)?;
-        let has_other_members = member.bootstrap_state() != BootstrapState::Alone && self.members.is_none();
+        let has_other_members = member.state() != State::Alone && self.members.is_none();
         if has_no_peers(member, self.members.map(|(_, count)| count), has_other_members) {
             if let Some(loss) = known_loss(log, &salvage, member) {
                 return Ok(ExpectedStart::Fails(format!(
@@ -278,14 +278,14 @@ impl FoundState {
                      then accept the loss with `pintle ctl accept-loss`"
                 )));
             }
-        } else if let Some(doubt) = salvage.doubt.or(member.doubt).filter(|doubt| doubt.is_damage) {
+        } else if let Some(doubt) = salvage.doubt.or(member.state().doubt()).filter(|doubt| doubt.is_damage) {
             let entries = doubt.describe(salvage.last);
             return Ok(ExpectedStart::NeedsOthers(format!(
                 "it has lost {entries}, and gets them from the other members"
             )));
-        } else if log.may_have_lost_vote() || member.bootstrap_state() == BootstrapState::Lost {
+        } else if log.may_have_lost_vote() || member.state() == State::Rejoining {
             return Ok(ExpectedStart::NeedsOthers(
-                "it has lost its vote, and asks all other voters".to_owned(),
+                "it has lost its vote, and asks a majority for a new member ID".to_owned(),
             ));
         }
 

@@ -29,13 +29,22 @@ impl Consensus {
     /// # Errors
     /// As [`add_learner`](Self::add_learner).
     pub async fn remove(&self, id: u64) -> Result<(), ConsensusError> {
-        let is_voter = self.members().iter().any(|member| member.id == id && !member.is_learner);
-        let ids = BTreeSet::from([id]);
+        self.change(self.removal(id)).await
+    }
 
-        // `retain` is false, so the removed voter does not stay as a learner.
-        let change =
-            if is_voter { ChangeMembers::RemoveVoters(ids) } else { ChangeMembers::RemoveNodes(ids) };
-        self.change(change).await
+    /// Removes a member and adds a learner. One entry begins both, so neither happens without the other.
+    ///
+    /// # Errors
+    /// As [`add_learner`](Self::add_learner).
+    pub async fn replace(&self, old: u64, new: u64, learner: Member) -> Result<(), ConsensusError> {
+        let addition = ChangeMembers::AddNodes(BTreeMap::from([(new, learner)]));
+        self.change(ChangeMembers::Batch(vec![self.removal(old), addition])).await
+    }
+
+    fn removal(&self, id: u64) -> ChangeMembers<u64, Member> {
+        let ids = BTreeSet::from([id]);
+        // `retain` is false, so a removed voter does not stay as a learner.
+        if self.is_learner(id) { ChangeMembers::RemoveNodes(ids) } else { ChangeMembers::RemoveVoters(ids) }
     }
 
     /// Updates the attributes of a member. If they have a CORRUPT alarm, no change of a key follows them in the log.
