@@ -208,7 +208,7 @@ pub(super) async fn restart(cluster: &mut Cluster, index: usize) -> Result<Strin
     Ok(cluster.members[index].process.log.since(length))
 }
 
-/// All files in a directory and its subdirectories, with their sizes.
+/// All files in a directory and its subdirectories, with their sizes. Log segments that were set aside are left out.
 pub(super) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory)? {
@@ -216,7 +216,7 @@ pub(super) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
         let metadata = entry.metadata()?;
         if metadata.is_dir() {
             found.extend(files(&entry.path())?);
-        } else {
+        } else if entry.path().extension().is_none_or(|extension| extension != "damaged") {
             found.push((entry.path(), metadata.len()));
         }
     }

@@ -155,7 +155,7 @@ async fn a_single_member_refuses_to_start_until_its_loss_is_accepted() {
     assert_eq!(count_keys(cluster.node(0), get("precious")).await, 0);
 
     let names = cluster.disks[0].log.list().unwrap();
-    assert!(names.iter().any(|name| name.ends_with(".log.kept")), "the damaged log is gone: {names:?}");
+    assert!(names.iter().any(|name| name.ends_with(".log.damaged")), "the damaged log is gone: {names:?}");
 
     // The acceptance does not cover a second loss.
     cluster.node(0).put(put("precious", PRECIOUS)).await.unwrap();
@@ -305,4 +305,17 @@ async fn a_snapshot_replaces_a_shorter_log_with_a_later_term() {
 
     assert_eq!(install(&follower, successor, parts).await, None);
     append(successor, last_in_snapshot).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_refuses_the_log_of_another_directory_with_the_same_ids() {
+    let mut clusters = [Cluster::start(1).await, Cluster::start(1).await];
+    for cluster in &mut clusters {
+        cluster.node(0).put(put("key", "value")).await.unwrap();
+        cluster.kill(0).await;
+    }
+
+    let [mut mixed, other] = clusters;
+    mixed.disks[0].log = other.disks[0].log.clone();
+    assert!(matches!(mixed.restart(0).await, Err(StartError::ForeignLog(_))));
 }

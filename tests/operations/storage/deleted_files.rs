@@ -185,6 +185,25 @@ async fn member_spares_an_earlier_copy_that_overwrites_its_open_files() {
     assert_has_keys(&plan, &["key".to_owned()]).await;
 }
 
+/// An operator has begun to put an earlier copy back, one part after the other.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_does_not_take_a_replaced_log_for_damage() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let earlier = directory.path().join("earlier");
+    let plan = Plan::new(1, "slow");
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+    copy(&data.join("log"), &earlier);
+    plan.ctl("put key value").await.assert_success();
+
+    let segment = fs::read_dir(&earlier).unwrap().next().unwrap().unwrap();
+    fs::rename(segment.path(), data.join("log").join(segment.file_name())).unwrap();
+    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    member.stop().await;
+    assert_eq!(fs::read_dir(data.join("snapshots")).unwrap().count(), 0);
+}
+
 /// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn removed_member_leaves_its_emptied_directory_empty() {

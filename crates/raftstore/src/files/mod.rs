@@ -11,7 +11,7 @@ pub use memory::MemoryFiles;
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 use std::fmt::Debug;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -56,8 +56,20 @@ pub trait Files: Debug + Send + Sync {
     fn sync(&self) -> io::Result<()>;
 }
 
+/// Tells an open file from all others, whatever their names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Inode {
+    device: u64,
+    number: u64,
+}
+
 /// A file.
 pub trait File: Debug + Send + Sync {
+    /// Its inode, if the file system reports one.
+    fn inode(&self) -> Option<Inode> {
+        None
+    }
+
     /// Size in bytes.
     ///
     /// # Errors
@@ -251,6 +263,10 @@ impl Files for SystemFiles {
 }
 
 impl File for SystemFile {
+    fn inode(&self) -> Option<Inode> {
+        self.0.metadata().ok().map(|metadata| Inode { device: metadata.dev(), number: metadata.ino() })
+    }
+
     fn size(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
     }

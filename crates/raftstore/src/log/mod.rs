@@ -35,12 +35,12 @@ pub use end::{End, EndCondition};
 pub use inspect::{FoundLog, WitnessLocation};
 pub use reader::LogReader;
 pub use recover::Replacement;
-pub(crate) use recover::{keep_set_aside, remove_set_aside};
+pub(crate) use recover::remove_set_aside;
 pub use scrub::{ScrubPosition, Scrubbed, Scrubber};
 pub use witness::WITNESS_FILE;
 
 use crate::compression::Compression;
-use crate::files::Files;
+use crate::files::{File, Files, Inode};
 use bytes::Bytes;
 use index::Index;
 use parking_lot::RwLock;
@@ -364,6 +364,8 @@ pub struct Rotation {
     ended: AtomicU64,
     /// Segments up to this one are removed.
     removed: AtomicU64,
+    /// The number and the inode of the open segment.
+    open_file: RwLock<Option<(u64, Inode)>>,
 }
 
 impl Rotation {
@@ -395,7 +397,8 @@ impl Rotation {
         self.oldest.store(segment, Ordering::SeqCst);
     }
 
-    fn note_created(&self, segment: u64) {
+    fn note_created(&self, segment: u64, file: &dyn File) {
+        *self.open_file.write() = file.inode().map(|inode| (segment, inode));
         self.newest.store(segment, Ordering::SeqCst);
     }
 

@@ -24,10 +24,8 @@ use std::sync::atomic::AtomicU64;
 /// Name of the segment that replaces a damaged log, until it is complete.
 const REPLACEMENT: &str = "replacement.unfinished";
 
-/// Suffix of the segments of a damaged log, until the member has caught up.
+/// Suffix of the segments of a damaged log. A member can't know all that they contain, so only an operator removes them.
 const SET_ASIDE: &str = ".damaged";
-/// Their suffix after an operator has accepted a loss. They may have the only copy of entries, so they stay.
-const KEPT: &str = ".kept";
 
 /// A complete segment that can replace a damaged log.
 #[derive(Debug)]
@@ -78,6 +76,9 @@ impl FoundLog {
             last: tail.last_entry,
         });
         let rotation = Arc::new(Rotation::new(numbers.first().copied().unwrap_or(1), newest_number));
+        if let Some(open) = &open {
+            rotation.note_created(open.number, &*open.file);
+        }
         let segments = Segments {
             sealed,
             open,
@@ -166,24 +167,9 @@ impl Replacement {
     }
 }
 
-/// Removes the segments that were set aside. Call it only when their committed entries are safe elsewhere.
+/// Removes the segments that were set aside.
 pub(crate) fn remove_set_aside(files: &dyn Files) -> io::Result<()> {
     files.list()?.iter().filter(|name| name.ends_with(SET_ASIDE)).try_for_each(|name| files.remove(name))
-}
-
-/// Leaves the segments that were set aside to the operator.
-pub(crate) fn keep_set_aside(files: &dyn Files) -> io::Result<()> {
-    for name in files.list()? {
-        if let Some(segment) = name.strip_suffix(SET_ASIDE) {
-            files.rename(&name, &format!("{segment}{KEPT}"))?;
-            files.sync()?;
-            tracing::warn!(
-                file = format!("log/{segment}{KEPT}"),
-                "kept a segment of the damaged log; delete it when you no longer need it"
-            );
-        }
-    }
-    Ok(())
 }
 
 /// Writes a record at `offset` and reads it back. Returns its length.

@@ -104,6 +104,27 @@ impl Scrubber {
         }
     }
 
+    /// Whether somebody has put other segments into the directory. No disk does that, so it is not damage. Blocks.
+    ///
+    /// # Errors
+    /// As [`is_end_in_place`](Self::is_end_in_place).
+    pub fn is_replaced(&self) -> io::Result<bool> {
+        // The removal of one segment, and the creation of one, may be under way or may have failed.
+        let first = self.rotation.oldest().saturating_sub(1);
+        let names = match self.files.list() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            names => names?,
+        };
+        let own = first..=self.witness.current().segment + 1;
+        if names.iter().filter_map(|name| segment::number(name)).any(|number| !own.contains(&number)) {
+            return Ok(true);
+        }
+
+        let Some((number, inode)) = *self.rotation.open_file.read() else { return Ok(false) };
+        let name = segment::name(number);
+        Ok(names.contains(&name) && self.files.open(&name)?.inode().is_some_and(|found| found != inode))
+    }
+
     /// Whether the file with the name of the witness has what was written to the witness. Blocks.
     ///
     /// # Errors

@@ -159,8 +159,9 @@ impl Segments {
         backlog.note_sync();
 
         self.size.fetch_add(size, Ordering::Relaxed);
+        self.rotation.note_created(number, &*file);
         self.open = Some(OpenSegment { number, file, size, at, last: 0 });
-        self.rotation.note_created(number);
+
         Ok(())
     }
 

@@ -77,7 +77,7 @@ impl Inner {
     /// Encodes a command if all members support it and it is not too large.
     fn command(&self, body: command::Command, user: Option<&str>) -> Result<Bytes> {
         self.check_capable(&body)?;
-        self.check_writable(&body).map_err(Error::NotApplied)?;
+        self.check_writable(&body)?;
 
         let mut command = Command { command: Some(body), ..Command::default() };
         if self.store.cluster_version() >= Rights::CLUSTER_VERSION {
@@ -94,11 +94,15 @@ impl Inner {
     }
 
     /// Rejects every write of a frozen member, except for the one with which it leaves Raft.
-    fn check_writable(&self, body: &command::Command) -> std::result::Result<(), Reason> {
-        if self.is_frozen() && !matches!(body, command::Command::ClusterVersion(_)) {
-            return Err(Reason::Unavailable(self.recovery_status().unwrap_or_default().into()));
+    fn check_writable(&self, body: &command::Command) -> Result<()> {
+        if !self.is_frozen() || matches!(body, command::Command::ClusterVersion(_)) {
+            return Ok(());
         }
-        Ok(())
+        if !self.is_sole_voter() {
+            // After this error, clients try another member.
+            return Err(NodeError::NotServing);
+        }
+        Err(Error::NotApplied(Reason::Unavailable(self.recovery_status().unwrap_or_default().into())).into())
     }
 
     async fn propose_counted(
@@ -244,8 +248,8 @@ impl Inner {
         let body = check_forwarded(&request.command)
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
-        self.check_writable(&body)
-            .map_err(|why| PeerError::Rejected(Rejection::Unavailable(why.to_string())))?;
+        // A frozen leader is about to be replaced, so the follower tries again.
+        self.check_writable(&body).map_err(|_| PeerError::Rejected(Rejection::NotLeader(None)))?;
         drop(body);
 
         // Consensus would return the same error, but too late: a former leader may first reject the command for lack

@@ -1,6 +1,7 @@
 //! Adapter from the log to openraft's log storage.
 
 use super::codec::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id};
+use super::log_identity::LogIdentity;
 use super::log_position::{LogPosition, SharedPosition};
 use super::salvage::read_id;
 use super::state_machine::entry_id;
@@ -25,6 +26,7 @@ const READ_MAX: usize = 8 << 20;
 #[derive(Debug)]
 pub(super) struct LogStore {
     member: u64,
+    identity: LogIdentity,
     log: Log,
     position: SharedPosition,
     term_nonces: Arc<TermNonces>,
@@ -53,7 +55,8 @@ impl LogStore {
         let term = state.vote.map(decode_vote).transpose()?.map_or(0, |vote| vote.leader_id.term);
 
         let position = LogPosition { term, last, flushed: last, committed };
-        Ok(LogStore { member, log, position: Arc::new(position.into()), term_nonces })
+        let identity = LogIdentity::of(log.state().vote)?;
+        Ok(LogStore { member, identity, log, position: Arc::new(position.into()), term_nonces })
     }
 
     /// The position in the log, as it changes.
@@ -144,7 +147,7 @@ impl RaftLogStorage<Config> for LogStore {
         if vote.committed && vote.leader_id.voted_for == self.member {
             self.term_nonces.draw(vote.leader_id.term);
         }
-        self.log.save_vote(self.term_nonces.save_with(vote), callback);
+        self.log.save_vote(self.identity.append_to(&self.term_nonces.save_with(vote)), callback);
         // A vote must be durable before it is sent, or this member could vote twice in a term after a crash.
         wait.await
     }

@@ -112,6 +112,9 @@ fn write(files: &MemoryFiles, name: &str, bytes: &[u8]) {
     files.create(name, 0).and_then(|file| file.write_at(bytes, 0)).expect(INFALLIBLE);
 }
 
+/// The names of the files that a member may still read.
 fn names(files: &MemoryFiles) -> Vec<String> {
-    files.list().expect("a directory in memory can be listed")
+    let mut names = files.list().expect("a directory in memory can be listed");
+    names.retain(|name| !name.ends_with(".damaged"));
+    names
 }

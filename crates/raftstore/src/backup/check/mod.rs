@@ -262,6 +262,12 @@ impl FoundState {
 
     /// What a start would do with this state and this log.
     fn expected_start_with(&self, log: &mut FoundLog, member: &MemberJson) -> io::Result<ExpectedStart> {
+        if !raft::are_of_one_log(log.votes())? {
+            return Ok(ExpectedStart::Fails(
+                "its log is that of another data directory; mount the right disks".to_owned(),
+            ));
+        }
+
         let with_state = self.expected_start();
         let ExpectedStart::Starts(state) = with_state else { return Ok(with_state) };
         let applied = self.state.flatten().max(self.snapshots.first().map(|(_, last)| *last));

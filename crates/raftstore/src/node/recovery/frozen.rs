@@ -138,7 +138,7 @@ impl Inner {
     /// not verify the data, so it never returns [`Directory::Complete`]. Blocks.
     fn check_directory(&self) -> io::Result<Directory> {
         let owner = self.member_file.owner()?;
-        if owner == Owner::Other {
+        if owner == Owner::Other || self.log_scrubber.is_replaced()? {
             return Ok(Directory::Foreign);
         }
 

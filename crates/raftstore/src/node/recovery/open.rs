@@ -277,6 +277,9 @@ impl Storage {
             if contents.log {
                 log.expect_segments();
             }
+            if !raft::are_of_one_log(log.votes()).map_err(inconsistent)? {
+                return Err(StartError::ForeignLog(self.data_dir.path()).into());
+            }
             self.check_readable(log, state_error, unreadable)?;
             Ok::<_, Interruption>(raft::required_state(log).map_err(inconsistent)?)
         });
@@ -397,7 +400,6 @@ impl Storage {
                 loss = description,
                 "an operator has accepted the loss; starting without these entries"
             );
-            log::keep_set_aside(&*self.logs).map_err(inconsistent)?;
         }
 
         let mut log = found.open(vote.clone(), self.compression.clone())?;

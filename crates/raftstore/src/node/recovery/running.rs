@@ -2,7 +2,7 @@
 
 use super::inquiry::Confirm;
 use super::{Action, Event, Facts, Recovery, State, Survey, decide};
-use crate::log::{self, EntryId};
+use crate::log::EntryId;
 use crate::node::identity::token_hash;
 use crate::node::start::initial_members;
 use crate::node::{DataDirError, FatalError, Inner, Node, NodeError};
@@ -207,8 +207,9 @@ impl Inner {
             }
             if state.doubt().is_some() {
                 survey.reports.push(self.recovery.report(facts.address, &self.introduce()));
-                // A voter that is only starting may still have the entries.
-                let has_waited = survey.silent.is_empty() || all_responded.elapsed() > 3 * election;
+                // A voter that is only starting may still have the entries. Read errors make its start slow.
+                let start_time = self.resource_limits.scrub_rest + 10 * election;
+                let has_waited = survey.silent.is_empty() || all_responded.elapsed() > start_time;
                 facts.is_loss_accepted = has_waited && self.is_loss_accepted().await;
             }
 
@@ -229,30 +230,17 @@ impl Inner {
     }
 
     async fn is_loss_accepted(self: &Arc<Self>) -> bool {
-        let accepted = self.on_disk(|inner| {
-            let is_accepted = inner.member_file.is_loss_accepted()?;
-            if is_accepted {
-                log::keep_set_aside(&*inner.data_dir.log_files().map_err(io::Error::other)?)?;
-            }
-            Ok(is_accepted)
-        });
+        let accepted = self.on_disk(|inner| inner.member_file.is_loss_accepted());
         accepted.await.unwrap_or_else(|error| {
             tracing::warn!(%error, "can't find out whether an operator has accepted the loss");
             false
         })
     }
 
-    /// Follows the log while this member is in doubt. Then it removes the damaged segments that were set aside.
+    /// Follows the log while this member is in doubt.
     async fn catch_up(self: Arc<Self>) {
         if self.recovery.state().doubt().is_some() {
             tokio::join!(self.report_durable_entries(), self.commit_own_entry());
-        }
-
-        self.recovery.wait_for(|state| matches!(state, State::Alone | State::Member)).await;
-        let removed = self
-            .on_disk(|inner| log::remove_set_aside(&*inner.data_dir.log_files().map_err(io::Error::other)?));
-        if let Err(error) = removed.await {
-            tracing::warn!(%error, "can't remove damaged log segments; the next start tries again");
         }
     }
 
