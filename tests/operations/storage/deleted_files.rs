@@ -175,6 +175,10 @@ async fn member_spares_an_earlier_copy_that_overwrites_its_open_files() {
     let member = plan.start(0, &data);
     plan.healthy().await;
     plan.ctl("del key").await.assert_success();
+    // These come first, so that the outcome does not depend on the speed of the copy.
+    for name in ["member.json", "member.copy"] {
+        fs::copy(cold.join(name), data.join(name)).unwrap();
+    }
     // The member could still be writing the deletion to its state database.
     delete(&data, &["state"]);
     copy(&cold, &data);

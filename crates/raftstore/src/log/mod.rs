@@ -35,7 +35,6 @@ pub use end::{End, EndCondition};
 pub use inspect::{FoundLog, WitnessLocation};
 pub use reader::LogReader;
 pub use recover::Replacement;
-pub(crate) use recover::remove_set_aside;
 pub use scrub::{ScrubPosition, Scrubbed, Scrubber};
 pub use witness::WITNESS_FILE;
 

@@ -13,7 +13,7 @@ use super::witness::{WITNESS_FILE, Witness, WitnessFile};
 use super::writer::Writer;
 use super::{HardState, Log, LogReader, OpenError, Rotation, Scrubber};
 use crate::compression::Compression;
-use crate::files::{File, Files};
+use crate::files::File;
 use crate::histograms::LOG_SYNC;
 use bytes::Bytes;
 use std::io;
@@ -25,7 +25,7 @@ use std::sync::atomic::AtomicU64;
 const REPLACEMENT: &str = "replacement.unfinished";
 
 /// Suffix of the segments of a damaged log. A member can't know all that they contain, so only an operator removes them.
-const SET_ASIDE: &str = ".damaged";
+pub(super) const SET_ASIDE: &str = ".damaged";
 
 /// A complete segment that can replace a damaged log.
 #[derive(Debug)]
@@ -165,11 +165,6 @@ impl Replacement {
         }
         FoundLog::read(files, location, options)
     }
-}
-
-/// Removes the segments that were set aside.
-pub(crate) fn remove_set_aside(files: &dyn Files) -> io::Result<()> {
-    files.list()?.iter().filter(|name| name.ends_with(SET_ASIDE)).try_for_each(|name| files.remove(name))
 }
 
 /// Writes a record at `offset` and reads it back. Returns its length.

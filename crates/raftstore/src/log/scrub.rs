@@ -2,6 +2,7 @@
 //! open them: the open ones stay readable even if they were deleted.
 
 use super::format::{self, FRAME, RecordKind};
+use super::recover::SET_ASIDE;
 use super::witness::WitnessFile;
 use super::{Damage, Rotation, segment};
 use crate::files::{Files, is_media_error, with_retries};
@@ -131,6 +132,15 @@ impl Scrubber {
     /// As [`is_end_in_place`](Self::is_end_in_place).
     pub fn is_witness_in_place(&self) -> io::Result<bool> {
         self.witness.is_in_place()
+    }
+
+    /// Removes the segments that a repair has set aside. Blocks.
+    pub(crate) fn remove_set_aside(&self) -> io::Result<()> {
+        self.files
+            .list()?
+            .iter()
+            .filter(|name| name.ends_with(SET_ASIDE))
+            .try_for_each(|name| self.files.remove(name))
     }
 
     /// Verifies the witness, and writes it again if it is damaged. Returns whether it was. Blocks.

@@ -232,11 +232,6 @@ impl Node {
         self.inner.apply_new_entry().await?;
         inner.consensus.wait_flushed().await.map_err(NodeError::from_read)?;
 
-        let removed = inner.on_disk(|inner| {
-            crate::log::remove_set_aside(&*inner.data_dir.log_files().map_err(io::Error::other)?)
-        });
-        removed.await.map_err(|error| Error::NotApplied(Reason::Unavailable(error.to_string().into())))?;
-
         let rotation = &inner.log_rotation;
         let last_old_segment = rotation.request();
 
@@ -253,7 +248,10 @@ impl Node {
                 }
             };
             if timeout(PURGE_WAIT, removal).await.is_ok() {
-                return Ok(());
+                let removed = inner.on_disk(|inner| inner.log_scrubber.remove_set_aside()).await;
+                return removed.map_err(|error| {
+                    Error::NotApplied(Reason::Unavailable(error.to_string().into())).into()
+                });
             }
         }
 

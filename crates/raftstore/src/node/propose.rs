@@ -77,7 +77,7 @@ impl Inner {
     /// Encodes a command if all members support it and it is not too large.
     fn command(&self, body: command::Command, user: Option<&str>) -> Result<Bytes> {
         self.check_capable(&body)?;
-        self.check_writable(&body)?;
+        self.check_writable()?;
 
         let mut command = Command { command: Some(body), ..Command::default() };
         if self.store.cluster_version() >= Rights::CLUSTER_VERSION {
@@ -93,9 +93,9 @@ impl Inner {
         Ok(command)
     }
 
-    /// Rejects every write of a frozen member, except for the one with which it leaves Raft.
-    fn check_writable(&self, body: &command::Command) -> Result<()> {
-        if !self.is_frozen() || matches!(body, command::Command::ClusterVersion(_)) {
+    /// Rejects every write of a frozen member.
+    fn check_writable(&self) -> Result<()> {
+        if !self.is_frozen() {
             return Ok(());
         }
         if !self.is_sole_voter() {
@@ -245,12 +245,11 @@ impl Inner {
         request: ProposeRequest,
     ) -> std::result::Result<ProposeResponse, PeerError> {
         let deadline = Instant::now() + WRITE_TIMEOUT;
-        let body = check_forwarded(&request.command)
+        check_forwarded(&request.command)
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
         // A frozen leader is about to be replaced, so the follower tries again.
-        self.check_writable(&body).map_err(|_| PeerError::Rejected(Rejection::NotLeader(None)))?;
-        drop(body);
+        self.check_writable().map_err(|_| PeerError::Rejected(Rejection::NotLeader(None)))?;
 
         // Consensus would return the same error, but too late: a former leader may first reject the command for lack
         // of space, or stop while the command waits for its batch, which makes the outcome unknown.

@@ -5,12 +5,12 @@ use super::inquiry::Confirm;
 use super::{Directory, Event, State, Survey};
 use crate::executor::{self, Device};
 use crate::node::member_file::Owner;
+use crate::node::propose::WRITE_TIMEOUT;
 use crate::node::{FatalError, Inner, Node, Part};
 use crate::snapshots::SnapshotError;
-use pintle_wire::pintle::command::ClusterVersion;
-use pintle_wire::pintle::command::command::Command;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::time::{sleep, sleep_until, timeout};
 
 impl Node {
@@ -45,16 +45,11 @@ impl Node {
 
     async fn leave_raft(&self) {
         let inner = &self.inner;
-        if !inner.is_sole_voter() {
+        if inner.is_sole_voter() {
+            inner.finish_writes().await;
+        } else {
             self.resign().await;
             self.end_streams();
-        } else if inner.has_own_directory().await {
-            // This command changes nothing. After it, the state has every entry of the log, so a start misses none.
-            let unchanged =
-                Command::ClusterVersion(ClusterVersion { version: inner.store.cluster_version() });
-            if let Err(error) = inner.propose(unchanged, None).await {
-                tracing::debug!(%error, "the last writes before a repair have failed");
-            }
         }
 
         self.working.cancel();
@@ -74,6 +69,22 @@ impl Inner {
             self.store.applied().is_some_and(|applied| applied.term == self.consensus.log_position().term);
         let voters = self.consensus.voter_sets().into_iter().flatten();
         has_led && self.consensus.doubt().is_none() && voters.eq([self.identity.member])
+    }
+
+    /// Waits until the writes under way are applied. A snapshot then has every entry of the log, so a start misses none.
+    async fn finish_writes(&self) {
+        let applied = async {
+            while self.counters.pending.load(Ordering::Relaxed) > 0
+                || self.consensus.progress().applied < self.consensus.log_position().last.index
+            {
+                sleep(self.timeouts.heartbeat).await;
+            }
+        };
+        tokio::select! {
+            () = applied => {}
+            _ = self.consensus.failure() => {}
+            () = sleep(WRITE_TIMEOUT) => {}
+        }
     }
 
     /// Whether this member may still write to its log. `cp` overwrites files in place, so even the open files may now
