@@ -69,7 +69,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
             stages.run("install", advice, || install::run(&install::Args::default()))
         }
         Run::Model => stages.run("model", "follow the printed steps in `decide`", || {
-            program::run(&mut cargo(&["model-check", "--mishaps=2", "--terms=3", "--removals=1"]))
+            program::run(&mut cargo(&["model-check", "--mishaps=2", "--terms=2", "--entries=3"]))
         }),
         Run::Simulation => {
             stages.run("simulation", "run the printed command, which replays the seed", || {
