@@ -96,6 +96,19 @@ impl Fleet {
         connection.get(path, &[("authorization", TOKEN)]).await
     }
 
+    /// Waits until the watch cache of each API server has reached a revision.
+    pub(crate) async fn wait_for_caches(&self, revision: u64) {
+        for index in 0..APISERVERS {
+            eventually!(self.get(index, "/readyz").await.status == 200).await;
+            for resource in ["configmaps", "pods"] {
+                let path = format!(
+                    "/api/v1/{resource}?resourceVersion={revision}&resourceVersionMatch=NotOlderThan"
+                );
+                eventually!(self.get(index, &path).await.status == 200).await;
+            }
+        }
+    }
+
     async fn connect(&self, apiserver: &Apiserver) -> Connection {
         Connection::to(apiserver.address(), &self.certificate(), Protocol::H2).await.unwrap()
     }

@@ -110,6 +110,8 @@ pub(super) async fn run(faults: &Faults) -> Fleet {
         connection.allow(batch).await;
         if faults.compacts {
             read_changes(&storage, &mut stored).await;
+            // A compaction that overtakes a watch cache rightly ends all its watches, also those of later revisions.
+            fleet.wait_for_caches(stored.revision).await;
             stored.compacted = stored.revision - REVISIONS_KEPT;
             storage.compact(Revision::new(stored.compacted)).await.unwrap();
         }
