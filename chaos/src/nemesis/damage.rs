@@ -170,7 +170,7 @@ impl Nemesis {
         let is_in_part = |path: &Path| {
             path.strip_prefix(directory).is_ok_and(|path| path.to_string_lossy().starts_with(part))
         };
-        candidates.retain(|(path, size)| *size > 0 && is_in_part(path));
+        candidates.retain(|(path, _)| is_in_part(path));
         candidates.sort();
 
         let Some((path, _)) = candidates.choose(&mut self.random) else {
@@ -208,7 +208,8 @@ pub(super) async fn restart(cluster: &mut Cluster, index: usize) -> Result<Strin
     Ok(cluster.members[index].process.log.since(length))
 }
 
-/// All files in a directory and its subdirectories, with their sizes. Log segments that were set aside are left out.
+/// All files in a directory and its subdirectories, with their sizes. Empty files, and log segments that were set
+/// aside, are left out.
 pub(super) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory)? {
@@ -216,7 +217,9 @@ pub(super) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
         let metadata = entry.metadata()?;
         if metadata.is_dir() {
             found.extend(files(&entry.path())?);
-        } else if entry.path().extension().is_none_or(|extension| extension != "damaged") {
+        } else if metadata.len() > 0
+            && entry.path().extension().is_none_or(|extension| extension != "damaged")
+        {
             found.push((entry.path(), metadata.len()));
         }
     }

@@ -6,7 +6,7 @@ use futures_util::StreamExt;
 use futures_util::stream;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::files::Files;
-use pintle_raftstore::node::{Node, Part, StartError, accept_loss_in};
+use pintle_raftstore::node::{DataDirError, Node, Part, StartError, accept_loss_in};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use pintle_wire::pintle::peer::{AppendRequest, FetchSnapshotRequest, InstallSnapshotRequest, SnapshotPart};
@@ -240,7 +240,7 @@ async fn a_running_member_replaces_a_deleted_directory_of_snapshots() {
 
     std::fs::rename(&snapshots, directory.path().join("deleted")).unwrap();
     eventually!(node.repairs(Part::Snapshot) > 0).await;
-    eventually!(std::fs::read_dir(&snapshots).unwrap().count() > 0).await;
+    eventually!(!pintle_testkit::visible_entries(&snapshots).is_empty()).await;
     node.stop().await;
 }
 
@@ -317,5 +317,5 @@ async fn a_member_refuses_the_log_of_another_directory_with_the_same_ids() {
 
     let [mut mixed, other] = clusters;
     mixed.disks[0].log = other.disks[0].log.clone();
-    assert!(matches!(mixed.restart(0).await, Err(StartError::ForeignLog(_))));
+    assert!(matches!(mixed.restart(0).await, Err(StartError::DataDir(DataDirError::ForeignPart(_)))));
 }

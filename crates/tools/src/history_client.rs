@@ -299,7 +299,7 @@ pub(crate) fn parse_when(text: &str) -> Result<When, InvalidTime> {
     let as_age = |error: TimeError| Timestamp::parse(&format!("{text} ago")).map_err(|_| error);
     let time = Timestamp::parse(text).or_else(as_age)?;
 
-    // Somebody who mistypes the date must not be told that nothing has changed.
+    // A mistyped date must not look as if nothing had changed.
     if time > Timestamp::now() { Err(InvalidTime::Future(time)) } else { Ok(When::Time(time)) }
 }
 

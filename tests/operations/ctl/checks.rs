@@ -32,7 +32,7 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
         member.stop().await;
     }
     let path = directory.path().join("restored-0");
-    let snapshot = fs::read_dir(path.join("snapshots")).unwrap().next().unwrap().unwrap().path();
+    let snapshot = pintle_testkit::visible_entries(&path.join("snapshots")).remove(0);
     let mut bytes = fs::read(&snapshot).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;

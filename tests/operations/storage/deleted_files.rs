@@ -154,7 +154,7 @@ async fn member_spares_its_volume_when_that_is_mounted_late() {
     member.stop().await;
 
     assert_eq!(fs::read(data.join("member.json")).unwrap(), identity);
-    assert_eq!(fs::read_dir(data.join("snapshots")).unwrap().count(), 0);
+    assert_eq!(pintle_testkit::visible_entries(&data.join("snapshots")).len(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -205,7 +205,7 @@ async fn member_does_not_take_a_replaced_log_for_damage() {
     fs::rename(segment.path(), data.join("log").join(segment.file_name())).unwrap();
     eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
     member.stop().await;
-    assert_eq!(fs::read_dir(data.join("snapshots")).unwrap().count(), 0);
+    assert_eq!(pintle_testkit::visible_entries(&data.join("snapshots")).len(), 0);
 }
 
 /// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.

@@ -43,8 +43,8 @@ async fn file_of_sled_that_is_deleted_after_a_stop_is_reported() {
     assert!(!member.log().contains(REPAIR), "{}", member.log());
     member.stop().await;
 
-    for database in std::fs::read_dir(data.join("state")).unwrap() {
-        std::fs::remove_file(database.unwrap().path().join("db")).unwrap();
+    for database in pintle_testkit::visible_entries(&data.join("state")) {
+        std::fs::remove_file(database.join("db")).unwrap();
     }
     let member = plan.start(0, &data);
     plan.healthy().await;

@@ -357,7 +357,7 @@ impl Mishaps {
         self.observe_up_to(SECOND / 2)
     }
 
-    /// The number of members that may have empty directories. More of them can't be told from a new cluster.
+    /// The number of members that may have empty directories. More of them would look like a new cluster.
     fn emptied_max(&self) -> usize {
         self.members.len().div_ceil(2).min(self.members.len() - 1)
     }

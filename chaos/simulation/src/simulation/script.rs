@@ -40,7 +40,9 @@ impl Script {
         if moment == Moment::Running {
             return Ok(());
         }
-        if let Some(up) = self.simulation.net.up(address).filter(|_| moment == Moment::Stopped) {
+        if moment == Moment::Stopped
+            && let Some(up) = self.simulation.net.up(address)
+        {
             self.simulation.hosts[address].is_stopping = true;
             let stopping = up.runtime.spawn(async move { up.node.stop().await });
             self.wait_until("a member does not stop", |_| stopping.is_finished())?;

@@ -313,8 +313,8 @@ impl Sweep {
 
     /// The other two members must be able to elect a leader.
     fn check_all_vote(&mut self) -> Result<(), String> {
-        if let Some(leader) =
-            self.script.simulation.leader().filter(|_| self.script.simulation.running().len() > 1)
+        if let Some(leader) = self.script.simulation.leader()
+            && self.script.simulation.running().len() > 1
         {
             self.script.simulation.shut_down(leader);
             self.script.wait_until("a member does not vote", |simulation| simulation.leader().is_some())?;

@@ -14,7 +14,8 @@ use crate::node::etcd_guard::GUARD_DIRECTORY;
 use crate::node::local_data_dir::LocalDataDir;
 use crate::node::member_file::{MEMBER_COPY, MEMBER_FILE, MEMBER_UNFINISHED, MemberFile};
 use crate::node::recovery::State;
-use crate::node::restore_guard::{self, UNFINISHED};
+use crate::node::recovery::stamps::Stamps;
+use crate::node::restore_guard::{self, PARTS, UNFINISHED};
 use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
 use crate::records::StateMetadata;
@@ -25,6 +26,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::sync_channel;
 
@@ -166,9 +168,10 @@ impl NewMember {
     /// with an empty state.
     fn write(self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<Restored, BackupError> {
         self.write_log(data_dir)?;
-        let member_file = MemberFile::open(data_dir)?;
+        let member_file = Arc::new(MemberFile::open(data_dir)?);
         member_file.write_identity(&self.restored.identity, State::Member)?;
         data_dir.guard_against_etcd();
+        Stamps::new(data_dir, Arc::clone(&member_file)).renew()?;
 
         // The format is recorded before the first compressed byte is written.
         if self.header.metadata.cluster_version >= compression::CLUSTER_VERSION {
@@ -394,7 +397,7 @@ fn is_empty(path: &Path) -> io::Result<bool> {
     for name in restore_guard::names(path)? {
         let has_data = match name.as_str() {
             "lock" | UNFINISHED => false,
-            "log" | "snapshots" => fs::read_dir(path.join(&name))?.next().is_some(),
+            part if PARTS.contains(&part) => !restore_guard::names(&path.join(part))?.is_empty(),
             _ => true,
         };
         if has_data {
@@ -413,8 +416,14 @@ impl Drop for NewDataDir {
         // All files were created here, because the directory was empty and is locked. Ignore errors: a member
         // does not start with what is left.
         let _ = restore_guard::unmark_restored(&self.path);
+        let _ = Stamps::remove_all(&self.directory);
         for directory in ["log", "snapshots", GUARD_DIRECTORY] {
-            let _ = fs::remove_dir_all(self.path.join(directory));
+            // The directory may be a volume with its `lost+found`, or a link to one.
+            let directory = self.path.join(directory);
+            for name in restore_guard::names(&directory).unwrap_or_default() {
+                let _ = fs::remove_file(directory.join(name));
+            }
+            let _ = fs::remove_dir(directory);
         }
         for file in [MEMBER_FILE, MEMBER_COPY, MEMBER_UNFINISHED, "lock", UNFINISHED] {
             let _ = fs::remove_file(self.path.join(file));

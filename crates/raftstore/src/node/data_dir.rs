@@ -34,6 +34,21 @@ pub enum DataDirError {
         /// What has gone wrong.
         fault: super::RestoreFault,
     },
+    /// The log, the snapshots or the state database are those of another data directory. Contains their path.
+    #[error(
+        "{} has the files of another data directory. If this member has several disks, mount all of them. If those \
+         files are not needed, move them away",
+        .0.display()
+    )]
+    ForeignPart(PathBuf),
+    /// An earlier copy was put over the directory, and later files are left. Contains their path.
+    #[error(
+        "{} has files that are newer than member.json, as after an earlier copy was put over the data directory. To go \
+         back to that copy, move the data directory away, and put the copy in its place. To go on with the newer files \
+         instead, remove the files `.stamp-*` in `snapshots/` and `state/`",
+        .0.display()
+    )]
+    NewerPart(PathBuf),
     /// `member.json` can't be read.
     #[error("{} can't be read: {reason}", path.display())]
     Unreadable {
@@ -70,6 +85,11 @@ pub trait DataDir: Debug + Send + Sync {
 
     /// Keeps etcd from starting on the directory. Call it only when `member.json` exists.
     fn guard_against_etcd(&self) {}
+
+    /// The directories of the snapshots and of the state database, if they are on a file system. They need not exist.
+    fn stamped_parts(&self) -> Vec<(PathBuf, Arc<dyn Files>)> {
+        Vec::new()
+    }
 
     /// Returns the directory of the log and creates it if necessary.
     ///
@@ -116,6 +136,13 @@ impl DataDir for LocalDataDir {
 
     fn guard_against_etcd(&self) {
         LocalDataDir::guard_against_etcd(self);
+    }
+
+    fn stamped_parts(&self) -> Vec<(PathBuf, Arc<dyn Files>)> {
+        vec![
+            (self.snapshots(), Arc::new(SystemFiles::existing(&self.snapshots()))),
+            (self.state(), Arc::new(SystemFiles::existing(&self.state()))),
+        ]
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

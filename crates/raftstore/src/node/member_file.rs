@@ -96,9 +96,12 @@ pub(crate) struct MemberJson {
     /// tells the directory of a running member from an earlier copy, or from a volume that is mounted over it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     process: Option<u64>,
-    /// Counts the changes, so that the newer of two intact files is known.
+    /// The random ID of this directory, which the stamps of its parts repeat.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) directory: Option<u64>,
+    /// Grows with each change, so that the newer of two intact files is known.
     #[serde(default)]
-    sequence: u64,
+    pub(super) sequence: u64,
 }
 
 /// The other members in an applied membership.

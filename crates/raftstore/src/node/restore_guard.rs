@@ -5,12 +5,13 @@
 //! restore.unfinished   exists while a restore runs
 //! member/cluster-ID    names the restored cluster
 //! member/restored-N    N is random; both files exist from the end of a restore until the first start
-//! restored-N           has the content that the restore gave member.json
+//! restored-N           has the content that the restore gave member.json, and a list of the other files that it wrote
 //! ```
 
 use super::data_dir::DataDirError;
 use super::etcd_guard::GUARD_DIRECTORY;
 use super::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
+use super::recovery::stamps::is_data;
 use crate::files::{SystemFiles, permissions};
 use crate::log::WITNESS_FILE;
 use std::fs::{self, File};
@@ -20,6 +21,9 @@ use std::sync::Arc;
 
 /// Name of the file that exists while a restore runs.
 pub(crate) const UNFINISHED: &str = "restore.unfinished";
+/// The directories that hold the data. Each can be on a volume of its own.
+pub(crate) const PARTS: [&str; 3] = ["log", "snapshots", "state"];
+const CHECKED_BYTES: u64 = 64 << 10;
 const CLUSTER: &str = "cluster-";
 const RESTORED: &str = "restored-";
 
@@ -44,13 +48,16 @@ pub enum RestoreFault {
          `member/` away"
     )]
     EtcdData,
-    /// A restored directory was copied over a used one.
-    #[error("the files of a restore are mixed with those of an earlier member")]
+    /// A restored directory was copied over a used one, or one of its parts is on another volume.
+    #[error(
+        "the files of a restore are incomplete, or mixed with those of an earlier member. If `log/` is on a disk of its \
+         own, mount that disk, and move its files away, before you restore"
+    )]
     Mixed,
 }
 
 /// Checks a data directory, which need not exist. Changes nothing.
-pub(super) fn check(data_dir: &Path) -> Result<(), DataDirError> {
+pub(crate) fn check(data_dir: &Path) -> Result<(), DataDirError> {
     let path = data_dir.to_owned();
     match find_fault(data_dir) {
         Ok(None) => Ok(()),
@@ -108,19 +115,39 @@ fn has_etcd_data(member_dir: &Path) -> io::Result<bool> {
             || head.ends_with(&crate::etcd_snapshot::MAGIC.to_le_bytes())))
 }
 
-/// Whether a restored directory that has never been started has more than its restore wrote.
+/// Whether a restored directory that has never been started has other files than its restore wrote.
 fn is_mixed(data_dir: &Path, marker: &str) -> io::Result<bool> {
-    // An earlier release leaves the marker at its start, but it changes member.json.
     let member_file = data_dir.join(MEMBER_FILE);
-    if !member_file.exists() || fs::read(member_file)? != fs::read(data_dir.join(marker))? {
+    if !member_file.exists() {
         return Ok(false);
     }
 
-    let count = |directory| names(&data_dir.join(directory)).map(|names| names.len());
-    Ok(data_dir.join(WITNESS_FILE).exists()
-        || count("state")? > 0
-        || count("log")? > 1
-        || count("snapshots")? > 1)
+    let recorded = fs::read(data_dir.join(marker))?;
+    match recorded.strip_prefix(fs::read(member_file)?.as_slice()) {
+        Some(files) => Ok(files != list_files(data_dir)?.as_bytes()),
+        // An earlier release leaves the marker at its start, but it changes member.json.
+        None => Ok(false),
+    }
+}
+
+/// Lists the files that hold data, each with a checksum of its beginning. That covers all of a restored log.
+fn list_files(data_dir: &Path) -> io::Result<String> {
+    let mut paths = vec![WITNESS_FILE.to_owned()];
+    for part in PARTS {
+        paths.extend(names(&data_dir.join(part))?.iter().map(|name| format!("{part}/{name}")));
+    }
+    paths.retain(|path| data_dir.join(path).exists());
+    paths.sort();
+
+    let mut list = String::new();
+    for path in paths {
+        let mut beginning = Vec::new();
+        if data_dir.join(&path).is_file() {
+            File::open(data_dir.join(&path))?.take(CHECKED_BYTES).read_to_end(&mut beginning)?;
+        }
+        list += &format!("\n{path} {:08x}", crc32c::crc32c(&beginning));
+    }
+    Ok(list)
 }
 
 /// The marker for the cluster in `member.json`, unless the identity is lost.
@@ -149,7 +176,9 @@ pub(crate) fn mark_restored(data_dir: &Path, cluster: u64) -> io::Result<()> {
     let member_dir = data_dir.join(GUARD_DIRECTORY);
     create(&member_dir, &cluster_marker(cluster), b"")?;
     create(&member_dir, &marker, b"")?;
-    create(data_dir, &marker, &fs::read(data_dir.join(MEMBER_FILE))?)?;
+    let mut content = fs::read(data_dir.join(MEMBER_FILE))?;
+    content.extend(list_files(data_dir)?.bytes());
+    create(data_dir, &marker, &content)?;
     remove(data_dir, UNFINISHED)
 }
 
@@ -170,7 +199,7 @@ fn is_restored_marker(name: &str) -> bool {
         .is_some_and(|number| number.len() == 16 && u64::from_str_radix(number, 16).is_ok())
 }
 
-/// The names in a directory, if there is one, without the `lost+found` that a new file system has.
+/// The names in a directory, if there is one, without those that can't hold data.
 pub(crate) fn names(directory: &Path) -> io::Result<Vec<String>> {
     let entries = match fs::read_dir(directory) {
         Ok(entries) => entries.collect::<io::Result<Vec<_>>>()?,
@@ -178,7 +207,7 @@ pub(crate) fn names(directory: &Path) -> io::Result<Vec<String>> {
         Err(error) => return Err(error),
     };
     let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
-    Ok(names.filter(|name| name != "lost+found").collect())
+    Ok(names.filter(|name| is_data(name)).collect())
 }
 
 fn create(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {

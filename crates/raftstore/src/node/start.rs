@@ -132,14 +132,6 @@ pub enum StartError {
          members of --initial-cluster. If there are none, restore a backup"
     )]
     NoIdentity(DataDirError),
-    /// The log has another ID than its witness.
-    #[error(
-        "{} is the log of another data directory than {}. If they are on two disks, mount both of this member's disks. \
-         If the log is not needed, move its files away",
-        .0.join("log").display(),
-        .0.display()
-    )]
-    ForeignLog(PathBuf),
     /// The member can't open its files without the other members. Contains what it misses, and the choices.
     #[error("{0}")]
     Waiting(String),
@@ -231,7 +223,6 @@ impl StartError {
             | StartError::LostEntries { .. }
             | StartError::Waiting(_)
             | StartError::NoIdentity(_)
-            | StartError::ForeignLog(_)
             | StartError::NotAdded(_)
             | StartError::NoResponse(_)
             | StartError::NoSnapshot { .. }

@@ -2,6 +2,7 @@
 //! created a snapshot of it and purged the entry.
 
 use super::codec::{decode_membership, encode_log_id, encode_membership, encode_vote};
+use super::log_identity::LogIdentity;
 use super::state_machine::log_id;
 use super::types::{Member, Membership, Vote};
 use crate::log::{EntryId, HardState};
@@ -13,8 +14,8 @@ use std::io;
 /// The first log entry of every member.
 const FIRST: EntryId = EntryId { term: 1, index: 1 };
 
-/// Initial Raft state. It is the same on every member, so that each of them can become the leader and needs no data
-/// from the others.
+/// Initial Raft state. Except for the ID of the log, it is the same on every member. So each of them can become the
+/// leader, and needs no data from the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct InitialRaftState {
     /// Last entry in the restored state.
@@ -42,7 +43,7 @@ impl InitialRaftState {
         let vote = Vote { leader_id, committed: false };
 
         let log = HardState {
-            vote: Some(encode_vote(&vote)),
+            vote: Some(LogIdentity::of(None)?.append_to(&encode_vote(&vote))),
             committed: Some(encode_log_id(&id)),
             purged: Some(crate::log::Purged { index: FIRST.index, id: encode_log_id(&id) }),
         };

@@ -22,9 +22,12 @@ pub(super) fn open<E: From<OpenError>>(
     let loaded = from_disk(options, counters, &mut damaged)?;
     let needed = needed(loaded.as_ref().err())?;
     let disk = loaded.unwrap_or_else(|error| {
-  tracing::error!(%error, "can't open the state database; a new one is built from a snapshot and the log");
-  None
-});
+        tracing::error!(
+            %error,
+            "can't open the state database; a new one is built from a snapshot and the log"
+        );
+        None
+    });
     Ok(choose(needed, disk, options, counters, damaged)?)
 }
 

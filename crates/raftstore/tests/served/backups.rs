@@ -379,11 +379,11 @@ async fn a_member_does_not_start_with_an_incomplete_restore() {
     fs::remove_dir_all(member.join("snapshots")).unwrap();
     let report = check(&member, directory.path());
     assert!(
-        matches!(&report.expected_start, ExpectedStart::NeedsOthers(why) if why.contains("up to entry 1")),
+        matches!(&report.expected_start, ExpectedStart::Fails(why) if why.contains("a restore are incomplete")),
         "{report:?}"
     );
 
     let remote = GrpcTransport::new(PeerTls::default()).unwrap();
     let started = Node::start(options(&member, 0, &urls), &remote).await;
-    assert!(started.unwrap_err().to_string().contains("up to entry 1,"));
+    assert!(started.unwrap_err().to_string().contains("a restore are incomplete"));
 }

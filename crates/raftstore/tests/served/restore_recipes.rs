@@ -161,3 +161,80 @@ async fn an_interrupted_restore_is_refused() {
     // A restore that has written no data yet can be repeated in place.
     assert_serves(&machine.restore("0"), "saved").await;
 }
+
+/// Runs a member that writes a value, and then a new snapshot.
+async fn write_with_snapshot(directory: &Path, value: &'static str) {
+    let node = start(directory).await.unwrap();
+    eventually!(node.put(put("key", value)).await).await;
+    node.purge_log().await.unwrap();
+    node.stop().await;
+}
+
+/// Replaces one part of a data directory, as a volume does that is mounted there.
+fn mount(part: &str, from: &Path, to: &Path) {
+    if to.join(part).exists() {
+        fs::remove_dir_all(to.join(part)).unwrap();
+    }
+    copy_directory(&from.join(part), &to.join(part));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_part_of_each_other_directory_is_refused() {
+    let machine = Machine::new().await;
+    let [founded, restored_before] = machine.used_directories().await;
+    let used = [founded, restored_before, machine.path("founded-again")];
+    for directory in &used {
+        write_with_snapshot(directory, "later").await;
+    }
+    let never_started = machine.restore("never-started");
+
+    for own in used.iter().chain([&never_started]) {
+        for other in used.iter().filter(|other| *other != own) {
+            for part in ["log", "snapshots", "state"] {
+                let mixed = TempDir::new().unwrap();
+                copy_directory(own, mixed.path());
+                mount(part, other, mixed.path());
+
+                let before = files_below(&mixed.path().join(part));
+                let error = start(mixed.path()).await.map(drop).unwrap_err().to_string();
+                assert!(error.contains("mount"), "{error}");
+                assert_eq!(files_below(&mixed.path().join(part)), before);
+
+                let report = backup::check(mixed.path(), machine.0.path(), &mut |_, _, _| {}).unwrap();
+                assert!(matches!(report.expected_start, backup::ExpectedStart::Fails(_)), "{report:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_over_later_files_is_refused_and_a_copy_over_earlier_files_starts() {
+    let machine = Machine::new().await;
+    let directory = machine.path("member");
+    let earlier = machine.path("earlier");
+    let later = machine.path("later");
+    write_with_snapshot(&directory, "earlier").await;
+    copy_directory(&directory, &earlier);
+    write_with_snapshot(&directory, "later").await;
+    copy_directory(&directory, &later);
+
+    copy_directory(&earlier, &directory);
+    assert_refused(&directory, "newer than").await;
+
+    // This is the second run of an `rsync` that moves a member.
+    copy_directory(&later, &earlier);
+    assert_serves(&earlier, "later").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_accepts_a_new_volume_for_each_part() {
+    let machine = Machine::new().await;
+    for part in ["log", "snapshots", "state"] {
+        fs::create_dir_all(machine.path("member").join(part).join("lost+found")).unwrap();
+    }
+
+    let without_backup = RestoreOptions { backup: machine.path("missing"), ..machine.options("member") };
+    restore(&without_backup).unwrap_err();
+    assert!(machine.path("member/log/lost+found").is_dir());
+    assert_serves(&machine.restore("member"), "saved").await;
+}

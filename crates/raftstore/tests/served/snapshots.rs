@@ -35,7 +35,7 @@ async fn a_backup_writes_nothing_to_the_members_disk() {
 async fn an_interrupted_transfer_is_removed_once_its_entries_are_applied() {
     let members = Members::start_single().await;
     let node = members.node(0);
-    let files = || fs::read_dir(members.path(0).join("snapshots")).unwrap().count();
+    let files = || pintle_testkit::visible_entries(&members.path(0).join("snapshots")).len();
     let last = LogId { term: 1, index: node.progress().applied + 20 };
     let head = SnapshotHead { last: Some(last), bytes: 1000, ..SnapshotHead::default() };
     let part = SnapshotPart { head: Some(head), ..SnapshotPart::default() };

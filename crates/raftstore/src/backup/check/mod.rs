@@ -15,7 +15,8 @@ use crate::node::local_data_dir::LocalDataDir;
 use crate::node::member_file::MemberJson;
 use crate::node::recovery::State;
 use crate::node::recovery::open::{has_no_peers, known_loss};
-use crate::node::{Identity, MEMBER_FILE, MemberFile};
+use crate::node::recovery::stamps::Stamps;
+use crate::node::{DataDirError, Identity, MEMBER_FILE, MemberFile, restore_guard};
 use crate::raft;
 use crate::snapshots;
 use std::io;
@@ -76,14 +77,17 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
 
     let directory = LocalDataDir::lock_existing(path)?;
     let mut checker = Checker { files: Vec::new(), found: FoundState::default() };
-    let member_file = checker.member_file(&directory)?;
+    let member_file = Arc::new(checker.member_file(&directory)?);
     let mut log = checker.log(&directory, &member_file.contents())?;
     checker.snapshots(&directory)?;
     checker.state(&directory, scratch, progress)?;
 
     let identity = member_file.identity();
     let expected_start = match identity {
-        Some(_) => checker.found.expected_start_with(&mut log, &member_file.contents()),
+        Some(_) => match check_parts(&directory, &member_file, &log) {
+            Ok(()) => checker.found.expected_start_with(&mut log, &member_file.contents()),
+            Err(refusal) => Ok(ExpectedStart::Fails(refusal.to_string())),
+        },
         None => Ok(ExpectedStart::Fails(
             "the identity of the member can't be read; put member.json back, or move all files away so that the member \
              gets the data of the others: if there are none, restore a backup".to_owned(),
@@ -92,6 +96,21 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     let expected_start =
         expected_start.map_err(|source| BackupError::Io { path: directory.log(), source })?;
     Ok(CheckReport { identity, files: checker.files, expected_start })
+}
+
+/// Fails as a start does if the parts of the directory don't belong together.
+fn check_parts(
+    directory: &LocalDataDir,
+    member_file: &Arc<MemberFile>,
+    log: &FoundLog,
+) -> Result<(), DataDirError> {
+    restore_guard::check(directory.own_path())?;
+    Stamps::new(directory, Arc::clone(member_file)).check()?;
+    match raft::are_of_one_log(log.votes()) {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(DataDirError::ForeignPart(directory.log())),
+        Err(source) => Err(DataDirError::Io { path: directory.log(), source }),
+    }
 }
 
 /// Results of a check so far.

@@ -1,6 +1,6 @@
 //! Tells an operator why a member waits, and names the choices. The log, `/readyz` and `endpoint status` show it.
 
-use super::{Reason, Recovery, Survey};
+use super::{Facts, Reason, Recovery, Survey};
 
 const RESTORE_FROM_SURVIVOR: &str = "save a backup from the member with the highest revision (`pintle ctl snapshot \
                                      save`), and restore it on all members";
@@ -68,8 +68,7 @@ impl Recovery {
 
     /// A sentence for each member that is of no help, with a space before it.
     fn describe_absent(&self, survey: &Survey) -> String {
-        let cluster = self.identity().cluster;
-        let own_address = self.facts().address;
+        let Facts { cluster, address: own_address, .. } = self.facts();
         let mut problems = survey.silent.clone();
 
         for report in survey.reports.iter().filter(|report| report.address != own_address) {

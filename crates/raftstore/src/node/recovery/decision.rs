@@ -250,16 +250,21 @@ fn join(state: State, facts: &Facts, survey: &Survey) -> (State, Action) {
     let is_settled = report.is_confirmed && listings.next().is_none();
 
     let key = MemberKey { cluster: report.cluster, member: listing.id };
-    let (next, action) = if is_unused(facts, report, listing) {
-        (state, Action::Claim(key))
-    } else if facts.claimed == Some(listing.id) {
-        (if is_settled { State::Member } else { state }, Action::Adopt(key))
+    let is_unused = is_unused(facts, report, listing);
+    let is_claimed = facts.claimed == Some(listing.id);
+    let next = if is_unused || is_claimed { state } else { State::Rejoining };
+
+    if !is_settled {
+        (next, Action::Wait(Reason::NoMajority))
+    } else if is_unused {
+        (next, Action::Claim(key))
+    } else if is_claimed {
+        (State::Member, Action::Adopt(key))
     } else if facts.may_replace {
-        (State::Rejoining, Action::Replace(key))
+        (next, Action::Replace(key))
     } else {
-        (State::Rejoining, Action::Wait(Reason::ReplacementForbidden(listing.id)))
-    };
-    (next, if is_settled { action } else { Action::Wait(Reason::NoMajority) })
+        (next, Action::Wait(Reason::ReplacementForbidden(listing.id)))
+    }
 }
 
 /// Whether a report is of the cluster that the operator means. The flags give another cluster ID than the real one if

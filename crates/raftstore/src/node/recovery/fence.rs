@@ -2,9 +2,11 @@
 //!
 //! A member needs a moment to notice that somebody has emptied its directory, restored a backup into it, or mounted a
 //! volume over it. A new snapshot or a purge of the log in that moment would change the other files. So each operation
-//! on a name first checks `member.json`. Writes to open files need no check, and stay as fast as they are.
+//! that creates, renames or removes a file first checks `member.json` and the stamps.
+//! Writes to open files need no check, and stay as fast as they are.
 
 use super::Recovery;
+use super::stamps::Stamps;
 use crate::disk::{Disk, DiskError, Volume};
 use crate::files::{File, Files};
 use crate::node::{DataDir, DataDirError, MemberFile};
@@ -16,29 +18,47 @@ use std::sync::Arc;
 struct Fenced<T: ?Sized> {
     inner: Arc<T>,
     member_file: Arc<MemberFile>,
+    /// `None` for the log and the small files, which have no stamps.
+    stamps: Option<Arc<Stamps>>,
 }
 
 impl Recovery {
     /// The data directory, for everything that the member writes after it has its `member.json`.
     pub(in crate::node) fn fenced_data_dir(&self) -> Arc<dyn DataDir> {
-        Arc::new(Fenced { inner: Arc::clone(&self.data_dir), member_file: Arc::clone(&self.member_file) })
+        Arc::new(Fenced {
+            inner: Arc::clone(&self.data_dir),
+            member_file: Arc::clone(&self.member_file),
+            stamps: Some(Arc::clone(&self.stamps)),
+        })
     }
 }
 
 impl<T: ?Sized> Fenced<T> {
     fn checked(&self) -> io::Result<&T> {
-        self.member_file.check_owner().map(|()| &*self.inner)
+        self.member_file.check_owner()?;
+        if let Some(stamps) = &self.stamps {
+            stamps.check().map_err(io::Error::other)?;
+        }
+        Ok(&self.inner)
+    }
+
+    fn prepare_new_file(&self) -> io::Result<&T> {
+        self.member_file.check_owner()?;
+        if let Some(stamps) = &self.stamps {
+            stamps.renew().map_err(io::Error::other)?;
+        }
+        Ok(&self.inner)
     }
 }
 
 impl Fenced<dyn DataDir> {
-    /// Opening a part of the directory creates that part.
-    fn part<T: ?Sized>(
-        &self,
-        open: impl FnOnce(&dyn DataDir) -> Result<Arc<T>, DataDirError>,
-    ) -> Result<Arc<Fenced<T>>, DataDirError> {
-        let data_dir = self.checked().map_err(|source| DataDirError::Io { path: self.path(), source })?;
-        Ok(Arc::new(Fenced { inner: open(data_dir)?, member_file: Arc::clone(&self.member_file) }))
+    /// Opening a part of the directory creates that part, so it needs the check.
+    fn checked_directory(&self) -> Result<&(dyn DataDir + 'static), DataDirError> {
+        self.checked().map_err(|source| DataDirError::Io { path: self.path(), source })
+    }
+
+    fn fence<T: ?Sized>(&self, inner: Arc<T>, stamps: Option<Arc<Stamps>>) -> Arc<Fenced<T>> {
+        Arc::new(Fenced { inner, member_file: Arc::clone(&self.member_file), stamps })
     }
 }
 
@@ -48,19 +68,19 @@ impl DataDir for Fenced<dyn DataDir> {
     }
 
     fn files(&self) -> Arc<dyn Files> {
-        Arc::new(Fenced { inner: self.inner.files(), member_file: Arc::clone(&self.member_file) })
+        self.fence(self.inner.files(), None)
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(self.part(|data_dir| data_dir.log_files())?)
+        Ok(self.fence(self.checked_directory()?.log_files()?, None))
     }
 
     fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(self.part(|data_dir| data_dir.snapshot_files())?)
+        Ok(self.fence(self.checked_directory()?.snapshot_files()?, self.stamps.clone()))
     }
 
     fn volume(&self, cache_bytes: u64) -> Result<Arc<dyn Volume>, DataDirError> {
-        Ok(self.part(|data_dir| data_dir.volume(cache_bytes))?)
+        Ok(self.fence(self.checked_directory()?.volume(cache_bytes)?, self.stamps.clone()))
     }
 
     fn free(&self) -> io::Result<u64> {
@@ -78,7 +98,7 @@ impl Files for Fenced<dyn Files> {
     }
 
     fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
-        self.checked()?.create(name, size)
+        self.prepare_new_file()?.create(name, size)
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
@@ -100,7 +120,7 @@ impl Files for Fenced<dyn Files> {
 
 impl Fenced<dyn Volume> {
     fn checked_volume(&self) -> Result<&(dyn Volume + 'static), DiskError> {
-        self.checked().map_err(|error| DiskError::system("can't be changed", error.to_string()))
+        self.checked().map_err(|error| unchangeable(&error))
     }
 }
 
@@ -110,7 +130,7 @@ impl Volume for Fenced<dyn Volume> {
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
-        self.checked_volume()?.create()
+        self.prepare_new_file().map_err(|error| unchangeable(&error))?.create()
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {
@@ -132,4 +152,8 @@ impl Volume for Fenced<dyn Volume> {
     fn remove_damaged(&self) -> Result<(), DiskError> {
         self.checked_volume()?.remove_damaged()
     }
+}
+
+fn unchangeable(error: &io::Error) -> DiskError {
+    DiskError::system("can't be changed", error.to_string())
 }

@@ -6,7 +6,7 @@ use super::{Directory, Event, State, Survey};
 use crate::executor::{self, Device};
 use crate::node::member_file::Owner;
 use crate::node::propose::WRITE_TIMEOUT;
-use crate::node::{FatalError, Inner, Node, Part};
+use crate::node::{DataDirError, FatalError, Inner, Node, Part};
 use crate::snapshots::SnapshotError;
 use std::io;
 use std::sync::Arc;
@@ -149,7 +149,11 @@ impl Inner {
     /// not verify the data, so it never returns [`Directory::Complete`]. Blocks.
     fn check_directory(&self) -> io::Result<Directory> {
         let owner = self.member_file.owner()?;
-        if owner == Owner::Other || self.log_scrubber.is_replaced()? {
+        let has_foreign_part = match self.recovery.stamps.check() {
+            Err(DataDirError::Io { source, .. }) => return Err(source),
+            checked => checked.is_err(),
+        };
+        if owner == Owner::Other || has_foreign_part || self.log_scrubber.is_replaced()? {
             return Ok(Directory::Foreign);
         }
 

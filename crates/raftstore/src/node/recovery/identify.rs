@@ -1,6 +1,7 @@
 //! The first step of a start: finds out which member the directory belongs to, or gets an ID for it.
 
 use super::inquiry::Confirm;
+use super::stamps::is_data;
 use super::{Action, Address, Event, Reason, Recovery, Refusal, State, Survey, decide};
 use crate::files::Files;
 use crate::node::start::initial_members;
@@ -22,6 +23,7 @@ impl Recovery {
     pub(in crate::node) async fn identify(&self) -> Result<(), StartError> {
         let Some(stored) = self.member_file.identity() else { return self.identify_new_directory().await };
         self.check_flags(&stored)?;
+        self.stamps.check()?;
 
         if self.state().is_in_raft() && !self.facts().recorded_peers.is_empty() {
             let survey = timeout(BRIEF_SURVEY, self.survey(Vec::new(), Confirm::IfIdIsMissing))
@@ -47,6 +49,7 @@ impl Recovery {
         {
             return Err(StartError::NoIdentity(self.member_file.unreadable()));
         }
+        self.stamps.check()?;
 
         let (action, survey) = self.join().await?;
         let address = Address::of(self.peer_urls());
@@ -156,7 +159,6 @@ impl Recovery {
     fn has_files(&self, directory: &dyn Files) -> Result<bool, DataDirError> {
         let names =
             directory.list().map_err(|source| DataDirError::Io { path: self.data_dir.path(), source })?;
-        // The root of a file system has this directory from the beginning.
-        Ok(names.iter().any(|name| name != "lost+found"))
+        Ok(names.iter().any(|name| is_data(name)))
     }
 }

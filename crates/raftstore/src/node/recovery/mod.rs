@@ -10,6 +10,7 @@
 //! running          events of a running member survey     what the other members say, as plain data
 //! frozen           after damage was found     inquiry    the requests to the other members
 //! fence            no writes to other files   advice     what a waiting member tells the operator
+//! stamps           which files are its own
 //! ```
 
 mod advice;
@@ -21,6 +22,7 @@ mod identify;
 mod inquiry;
 pub(crate) mod open;
 mod running;
+pub(crate) mod stamps;
 mod survey;
 
 pub use decision::{Action, Directory, Event, Facts, Loss, MemberKey, Reason, Refusal, State, decide};
@@ -33,6 +35,7 @@ use super::{DataDir, DataDirError, Options, Part};
 use crate::executor;
 use crate::raft::{Member, Transport};
 use parking_lot::Mutex;
+use stamps::Stamps;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::{Notify, watch};
@@ -45,12 +48,13 @@ pub(super) struct Recovery {
     /// The directory without its fence.
     data_dir: Arc<dyn DataDir>,
     pub(super) member_file: Arc<MemberFile>,
+    stamps: Arc<Stamps>,
     state: watch::Sender<State>,
     /// Held from a decision until its state is stored, so that `member.json` gets the states in their order.
     deciding: tokio::sync::Mutex<()>,
     /// See [`Facts::claimed`].
     claimed: Mutex<Option<u64>>,
-    /// What the member waits for, as it has last told the operator.
+    /// The last advice that this member has logged.
     last_advice: Mutex<Option<String>>,
     /// The first damage that the running member has found.
     damage: OnceLock<(Part, String)>,
@@ -68,13 +72,15 @@ impl Recovery {
         let mut member_file = MemberFile::open(&*data_dir)?;
         member_file.since_epoch = options.since_epoch;
         member_file.process = Some(executor::random().unwrap_or_else(rand_of_openraft::random));
+        let member_file = Arc::new(member_file);
 
         Ok(Recovery {
             options: Options { directory: data_dir.path(), ..options.clone() },
             transport: transport.share(),
+            stamps: Arc::new(Stamps::new(&*data_dir, Arc::clone(&member_file))),
             data_dir,
             state: watch::Sender::new(member_file.state()),
-            member_file: Arc::new(member_file),
+            member_file,
             deciding: tokio::sync::Mutex::default(),
             claimed: Mutex::default(),
             last_advice: Mutex::default(),

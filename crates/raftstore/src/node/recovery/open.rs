@@ -100,6 +100,7 @@ impl Recovery {
         let (mut log, store) =
             blocking(move || storage.repair(found, member, state, loss, description)).await??;
         record_log(&self.member_file, &mut log).await?;
+        self.stamps.complete()?;
         Ok((log, Arc::new(store)))
     }
 
@@ -278,7 +279,7 @@ impl Storage {
                 log.expect_segments();
             }
             if !raft::are_of_one_log(log.votes()).map_err(inconsistent)? {
-                return Err(StartError::ForeignLog(self.data_dir.path()).into());
+                return Err(DataDirError::ForeignPart(self.data_dir.path().join("log")).into());
             }
             self.check_readable(log, state_error, unreadable)?;
             Ok::<_, Interruption>(raft::required_state(log).map_err(inconsistent)?)
@@ -495,6 +496,7 @@ fn describe_damage(found: &FoundLog) -> Option<String> {
 async fn record_log(member_file: &MemberFile, log: &mut Log) -> Result<(), StartError> {
     if log.is_new() {
         let (sender, written) = oneshot::channel();
+        // Nobody receives the outcome if the start was cancelled.
         log.append(Vec::new(), Box::new(move |outcome| drop(sender.send(outcome))));
         let outcome = written.await.unwrap_or(Err(LogError::Closed));
         outcome.map_err(|error| log::OpenError::Io {
