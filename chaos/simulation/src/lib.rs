@@ -13,7 +13,7 @@
 //! linearizable read that asks no quorum. These errors need other tests:
 //! - Chaos tests find an unchecked loss of quorum (`reconfigure`), a second bootstrap (`unmount`), and an
 //!   outdated peer URL (`move`).
-//! - `crates/raftstore/tests` finds a log whose end is not written again when it is opened, a snapshot that
+//! - `crates/storage/raftstore/tests` finds a log whose end is not written again when it is opened, a snapshot that
 //!   counts before it is installed, and a full disk that is mistaken for a damaged state.
 
 mod agreement;

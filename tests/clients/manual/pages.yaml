@@ -37,7 +37,7 @@ development_server:
   page: docs/start/development-server.md
   setup:
   - DEV_PORT=6443
-  - &project mkdir -p config/{crd,samples} && cp "$REPOSITORY/examples/operator/crd.yaml" config/crd
+  - &project mkdir -p config/{crd,samples} && cp "$REPOSITORY/crates/testing/operator/crd.yaml" config/crd
   - kubectl create configmap sample --dry-run=client -o yaml >config/samples/sample.yaml
   before:
     --enable-admission-plugins: [kubectl get crd/greetings.example.com configmap/sample]

@@ -15,7 +15,7 @@ use std::path::Path;
 /// - `seconds` is the time of the commit since 1970.
 #[proc_macro]
 pub fn origin(_: TokenStream) -> TokenStream {
-    let top = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
+    let top = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
     let Origin { commit, tree_state, seconds, watched } = Origin::of(top);
 
     // Cargo compiles the caller again if an included file changes or disappears. None reaches the program.

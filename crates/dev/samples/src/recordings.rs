@@ -1,4 +1,4 @@
-//! What the tests compare with: the recordings in `crates/catalog/tests/data`, and the fixtures of Kubernetes.
+//! What the tests compare with: the recordings in `crates/model/catalog/tests/data`, and the fixtures of Kubernetes.
 
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Value, base64};
@@ -38,7 +38,7 @@ pub fn without_system_metadata(mut object: Value) -> Value {
 
 /// Entries of a file of recordings.
 pub fn recorded(name: &str) -> Vec<Value> {
-    let file = pintle_skip::repository().join("crates/catalog/tests/data").join(name);
+    let file = pintle_skip::repository().join("crates/model/catalog/tests/data").join(name);
     let entries = parse(&std::fs::read(file).expect("the file can be read")).expect("the file is JSON");
     entries.as_list().expect("the file has a list").to_vec()
 }

@@ -88,5 +88,5 @@ pub fn path_in_variable(variable: &str) -> Option<PathBuf> {
 
 /// Top directory of the repository.
 pub fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this crate is in crates/skip")
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).expect("this crate is in crates/dev/skip")
 }

@@ -10,7 +10,7 @@ const UPDATE_VARIABLE: &str = "PINTLE_UPDATE_DOCS";
 
 /// Asserts that `blocks`, such as headings, paragraphs and tables, follow the marker in the page `name`.
 pub fn assert_current(name: &str, blocks: &[String]) {
-    let path = format!("{}/../../docs/reference/{name}", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../../../docs/reference/{name}", env!("CARGO_MANIFEST_DIR"));
     let stored = fs::read_to_string(&path).unwrap();
     let Some((introduction, _)) = stored.split_once(MARKER) else {
         panic!("docs/reference/{name} lacks the line {MARKER}");

@@ -19,7 +19,7 @@ pub(crate) fn wire(check: bool) -> Outcome {
     let mut files = BTreeMap::new();
     for path in entries(&out)? {
         let name = path.file_name().expect("an entry has a name");
-        files.insert(Path::new("crates/wire/src/generated").join(name), read_text(&path)?);
+        files.insert(Path::new("crates/storage/wire/src/generated").join(name), read_text(&path)?);
     }
     fs::remove_dir_all(&out).map_err(failed)?;
     if check { compare(&files) } else { write(&files) }

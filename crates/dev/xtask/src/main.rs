@@ -103,7 +103,7 @@ fn main() -> ExitCode {
 
 /// Changes to the root of the repository, to which all paths are relative.
 fn enter_repository_root() -> Outcome {
-    let top = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
+    let top = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
     std::env::set_current_dir(top).map_err(|error| Failure::file(top, error))
 }
 

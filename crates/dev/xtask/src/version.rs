@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     fn top() -> &'static Path {
-        Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
+        Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).unwrap()
     }
 
     #[test]

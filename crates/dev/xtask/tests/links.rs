@@ -12,7 +12,7 @@ const OUTPUT_DIRECTORIES: [&str; 2] = ["node_modules", "target"];
 
 #[test]
 fn links_and_paths_lead_to_files_and_headings() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).unwrap();
 
     let mut broken = Vec::new();
     for file in source_files(root) {

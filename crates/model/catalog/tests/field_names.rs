@@ -12,24 +12,24 @@ use std::path::{Path, PathBuf};
 /// Starts of the paths of files, below `crates/`, that read documents without a type in the catalog.
 const OTHER_FORMATS: &[&str] = &[
     // Tokens, keys and discovery documents of JWT and OpenID Connect.
-    "auth/src/authentication/jwt/",
-    "auth/src/authentication/oidc/",
+    "server/auth/src/authentication/jwt/",
+    "server/auth/src/authentication/oidc/",
     // OpenAPI documents.
-    "resources/src/aggregation/openapi",
-    "schema/src/openapi/",
+    "registry/resources/src/aggregation/openapi",
+    "model/schema/src/openapi/",
     // Kubeconfig files and the output of credential plugins.
-    "transport/src/kubeconfig/",
+    "net/transport/src/kubeconfig/",
     // Aggregated discovery, and reports of `pintle trace`.
-    "tools/src/discovery.rs",
-    "tools/src/trace/",
+    "cli/tools/src/discovery.rs",
+    "cli/tools/src/trace/",
     // The workloads of tests, which read their own custom resources and annotations.
-    "guarantees/",
-    "soak/",
+    "dev/guarantees/",
+    "dev/soak/",
     // These read no Kubernetes objects.
-    "cel/",
-    "raftstore/",
-    "storage/",
-    "xtask/",
+    "model/cel/",
+    "storage/raftstore/",
+    "storage/storage/",
+    "dev/xtask/",
 ];
 
 /// Paths that no type has, in files that also read Kubernetes objects.

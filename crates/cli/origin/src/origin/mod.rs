@@ -8,7 +8,7 @@ use std::process::Command;
 const SOURCES: [&str; 4] = [".cargo", "Cargo.lock", "Cargo.toml", "crates"];
 
 /// File into which `git archive` writes the commit and its time.
-const ARCHIVED_COMMIT: &str = "crates/origin/archived-commit";
+const ARCHIVED_COMMIT: &str = "crates/cli/origin/archived-commit";
 
 /// All fields are empty if the commit is unknown.
 #[derive(Debug, Default, PartialEq)]

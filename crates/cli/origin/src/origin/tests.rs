@@ -13,8 +13,9 @@ impl Repository {
         }
 
         let top = std::env::temp_dir().join(format!("pintle-origin-{}-{name}", std::process::id()));
-        fs::create_dir_all(top.join("crates/origin")).unwrap();
-        fs::write(top.join("crates/origin/.gitattributes"), include_str!("../../.gitattributes")).unwrap();
+        fs::create_dir_all(top.join("crates/cli/origin")).unwrap();
+        fs::write(top.join("crates/cli/origin/.gitattributes"), include_str!("../../.gitattributes"))
+            .unwrap();
         fs::write(top.join(ARCHIVED_COMMIT), "$Format:%H %ct$\n").unwrap();
         fs::write(top.join("Cargo.toml"), "").unwrap();
 

@@ -2,7 +2,7 @@
 //!
 //! prost generates the messages. The clients and servers have the names and signatures that tonic's generator gives
 //! them, but tonic's generator repeats the whole handling of a call for each method. Here a method calls
-//! `crates/wire/src/service.rs` for that.
+//! `crates/storage/wire/src/service.rs` for that.
 
 use prost_build::{Method, Service, ServiceGenerator};
 use std::error::Error;

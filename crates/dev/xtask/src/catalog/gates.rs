@@ -14,7 +14,7 @@ pub(super) const FILE: &str = "gates.facts";
 /// Edited table of the gates that upstream has removed, in the data directory.
 const REMOVED: &str = "removed/gates.facts";
 /// The server's table, with lines `NAME: SUPPORT...;`.
-pub(super) const TABLE: &str = "crates/catalog/src/feature_gates/table.rs";
+pub(super) const TABLE: &str = "crates/model/catalog/src/feature_gates/table.rs";
 /// Switches for all gates of a stage, which are in no list of gates.
 const SWITCHES: [&str; 2] = ["AllAlpha", "AllBeta"];
 

@@ -5,10 +5,10 @@ use crate::file::read_text;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
-pub(super) const RELEASES: &str = "crates/catalog/data/input/releases.facts";
-pub(super) const RESOURCES: &str = "crates/catalog/data/input/resources.facts";
-pub(super) const SERVER: &str = "crates/catalog/data/input/server.facts";
-pub(super) const TYPES: &str = "crates/catalog/data/input/types.facts";
+pub(super) const RELEASES: &str = "crates/model/catalog/data/input/releases.facts";
+pub(super) const RESOURCES: &str = "crates/model/catalog/data/input/resources.facts";
+pub(super) const SERVER: &str = "crates/model/catalog/data/input/server.facts";
+pub(super) const TYPES: &str = "crates/model/catalog/data/input/types.facts";
 pub(super) const FILES: [&str; 4] = [RELEASES, RESOURCES, SERVER, TYPES];
 
 /// Line of a file.

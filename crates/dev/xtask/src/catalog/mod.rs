@@ -33,14 +33,14 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// Tables of resources and types.
-const DATA: &str = "crates/catalog/data";
+const DATA: &str = "crates/model/catalog/data";
 /// Table of the protobuf messages of OpenAPI documents.
-const GNOSTIC: &str = "crates/schema/data/gnostic.facts";
+const GNOSTIC: &str = "crates/model/schema/data/gnostic.facts";
 /// Variable that names the checkouts, with colons between them.
 const CHECKOUT_VARIABLE: &str = "KUBERNETES_CHECKOUT";
 
 /// File with lines `SHA256  PATH`.
-const FILE: &str = "crates/catalog/data/checksums";
+const FILE: &str = "crates/model/catalog/data/checksums";
 
 /// Texts by their path in the repository.
 type Files = BTreeMap<PathBuf, String>;
@@ -49,7 +49,7 @@ type Files = BTreeMap<PathBuf, String>;
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// Top directories of checkouts of kubernetes/kubernetes, one for each release in
-    /// crates/catalog/data/input/releases.facts, the newest first
+    /// crates/model/catalog/data/input/releases.facts, the newest first
     #[arg(value_name = "CHECKOUT", env = CHECKOUT_VARIABLE, value_delimiter = ':')]
     #[arg(required_unless_present = "check")]
     checkouts: Vec<PathBuf>,

@@ -289,7 +289,12 @@ fn deletes_are_never_guessed() {
 #[test]
 fn edits_are_found_without_a_checkout() {
     for (file, old, new, reason) in [
-        ("crates/catalog/data/types/toys.v1.facts", "\"Diamond\"", "\"Box\"", "toys.v1.facts; run it again"),
+        (
+            "crates/model/catalog/data/types/toys.v1.facts",
+            "\"Diamond\"",
+            "\"Box\"",
+            "toys.v1.facts; run it again",
+        ),
         (input::RESOURCES, "1:spec", "1:status", "input/resources.facts; run it again"),
         (gates::TABLE, "Calm:", "Storm:", "table.rs:2: upstream has no gate Storm"),
         (gates::TABLE, "Wind:", "Rain:", "add the gate Wind"),
@@ -320,5 +325,5 @@ fn update_removes_former_files_and_keeps_those_of_the_server() {
 
 #[test]
 fn committed_tables_are_as_they_were_generated() {
-    check_alone(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))).unwrap();
+    check_alone(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."))).unwrap();
 }

@@ -28,7 +28,7 @@ const SLOWEST: usize = 20;
 const LONGEST: [&str; 4] = [
     "tests/api/main.rs",
     "tests/operations/main.rs",
-    "crates/raftstore/tests/main.rs",
+    "crates/storage/raftstore/tests/main.rs",
     "tests/clients/main.rs",
 ];
 

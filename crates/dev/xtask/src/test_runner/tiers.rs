@@ -10,8 +10,8 @@ use crate::failure::Failure;
 /// Test programs, each with the beginnings of the names of its tests in the second tier. A program without any is in
 /// the second tier as a whole.
 const SECOND_TIER: [(&str, &[&str]); 4] = [
-    ("crates/catalog/tests/growth/main.rs", &[]),
-    ("crates/storage/tests/main.rs", &["etcd::"]),
+    ("crates/model/catalog/tests/growth/main.rs", &[]),
+    ("crates/storage/storage/tests/main.rs", &["etcd::"]),
     (
         "tests/clients/main.rs",
         &["charts::", "drill::", "languages::", "manual::pages::", "manual::programs::"],

@@ -28,7 +28,7 @@ fn found(file: &str, old: &str, new: &str) -> Vec<String> {
 
 #[test]
 fn changed_validation_function_is_listed_beside_our_code() {
-    let expected = format!("changed toys.ValidateKite crates/catalog/src/kite.rs:1 {VALIDATION}:4");
+    let expected = format!("changed toys.ValidateKite crates/model/catalog/src/kite.rs:1 {VALIDATION}:4");
     assert_eq!(found(VALIDATION, "> 100", ">= 100"), [expected]);
 }
 
@@ -48,7 +48,7 @@ fn comments_and_layout_are_no_change() {
 #[test]
 fn renamed_function_is_removed() {
     let expected = [
-        format!("removed toys.ValidateKite crates/catalog/src/kite.rs:1 {VALIDATION}:4"),
+        format!("removed toys.ValidateKite crates/model/catalog/src/kite.rs:1 {VALIDATION}:4"),
         format!("new CheckKite {VALIDATION}:4"),
     ];
     assert_eq!(found(VALIDATION, "func ValidateKite", "func CheckKite"), expected);
@@ -61,11 +61,12 @@ fn validation_that_no_comment_names_is_listed() {
 
 #[test]
 fn type_stands_for_its_methods() {
-    let expected = format!("changed reel.Reel crates/catalog/src/kite.rs:4 {REEL}:6 changed Reel.Unwind");
+    let expected =
+        format!("changed reel.Reel crates/model/catalog/src/kite.rs:4 {REEL}:6 changed Reel.Unwind");
     assert_eq!(found(REEL, "Turns--", "Turns = 0"), [expected]);
 
     let both = found(REEL, "Turns++", "Turns += 2");
-    assert_eq!(both[0], format!("changed Reel.Wind crates/catalog/src/kite.rs:4 {REEL}:5"));
+    assert_eq!(both[0], format!("changed Reel.Wind crates/model/catalog/src/kite.rs:4 {REEL}:5"));
     assert_eq!(both.len(), 2);
 }
 
@@ -104,7 +105,7 @@ fn name_in_neither_checkout_does_not_count_as_unchanged() {
     let tree = Tree::new();
     let rows = rows_of(&tree, &tree, Vec::new());
 
-    assert!(rows.contains(&"strings.Cut crates/catalog/src/kite.rs:4".to_owned()), "{rows:#?}");
+    assert!(rows.contains(&"strings.Cut crates/model/catalog/src/kite.rs:4".to_owned()), "{rows:#?}");
     assert!(rows.contains(&"4 Names in our comments, of which 3 are unchanged".to_owned()), "{rows:#?}");
 }
 
@@ -115,7 +116,7 @@ fn standard_library_is_compared_if_it_is_given() {
     tree.write("new/src/strings/cut.go", "package strings\nfunc Cut() int { return 2 }\n");
 
     let rows = rows_of(&tree, &tree, vec![tree.path().join("old"), tree.path().join("new")]);
-    let expected = "changed strings.Cut crates/catalog/src/kite.rs:4 new/src/strings/cut.go:2";
+    let expected = "changed strings.Cut crates/model/catalog/src/kite.rs:4 new/src/strings/cut.go:2";
     assert!(rows.contains(&expected.to_owned()), "{rows:#?}");
 }
 

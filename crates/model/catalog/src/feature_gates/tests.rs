@@ -188,7 +188,7 @@ fn gate_with_only_one_implemented_state_is_locked_in_each_version() {
 
 #[test]
 fn manual_names_each_gate_of_the_api_server() {
-    let manual = include_str!("../../../../docs/reference/feature-gates.md");
+    let manual = include_str!("../../../../../docs/reference/feature-gates.md");
     // The generated table has every gate, but not what it does.
     let (manual, _) = manual.split_once("\n## All gates\n").unwrap();
 

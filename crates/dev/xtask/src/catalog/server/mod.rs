@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-const BOOTSTRAP: &str = "crates/catalog/data/bootstrap.facts";
+const BOOTSTRAP: &str = "crates/model/catalog/data/bootstrap.facts";
 const FLAGS: &str = "crates/pintle/data/flags.facts";
 /// Paths of the tables. Their formats have no comments.
 pub(super) const FILES: [&str; 2] = [BOOTSTRAP, FLAGS];
