@@ -1,9 +1,8 @@
-//! gRPC messages and services, which `cargo xtask wire` generates from `proto/`. Only `codec` and `service` are
+//! gRPC messages and services, which `cargo xtask wire` generates from `proto/`. Only `codec` is
 //! not generated. The comments on messages and methods are in `proto/`.
 #![allow(missing_docs, unreachable_pub, rust_2018_idioms, clippy::all, reason = "generated code")]
 
 pub mod codec;
-pub mod service;
 
 /// A gRPC method for clients.
 #[derive(Clone, Copy, Debug)]

@@ -13,6 +13,7 @@ pub struct Permission {
     #[prost(bytes = "bytes", tag = "3")]
     pub range_end: ::prost::bytes::Bytes,
 }
+/// Nested message and enum types in `Permission`.
 pub mod permission {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
     #[repr(i32)]
@@ -22,6 +23,10 @@ pub mod permission {
         Readwrite = 2,
     }
     impl Type {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
         pub fn as_str_name(&self) -> &'static str {
             match self {
                 Self::Read => "READ",
@@ -29,6 +34,7 @@ pub mod permission {
                 Self::Readwrite => "READWRITE",
             }
         }
+        /// Creates an enum from field names used in the ProtoBuf definition.
         pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
             match value {
                 "READ" => Some(Self::Read),

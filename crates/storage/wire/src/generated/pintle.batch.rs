@@ -10,6 +10,7 @@ pub struct CallRequest {
     #[prost(oneof = "call_request::Request", tags = "2, 3")]
     pub request: ::core::option::Option<call_request::Request>,
 }
+/// Nested message and enum types in `CallRequest`.
 pub mod call_request {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Request {
@@ -26,6 +27,7 @@ pub struct CallResponse {
     #[prost(oneof = "call_response::Response", tags = "2, 3, 4, 5, 6")]
     pub response: ::core::option::Option<call_response::Response>,
 }
+/// Nested message and enum types in `CallResponse`.
 pub mod call_response {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Response {
@@ -50,47 +52,257 @@ pub struct Failure {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Marker {}
+/// Generated client implementations.
 pub mod batch_client {
-    use crate::service::prelude::*;
-    pub type BatchClient<T> = Client<T, BatchMethods>;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use
+    )]
+    use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
-    pub struct BatchMethods;
+    pub struct BatchClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
     impl<T> BatchClient<T>
     where
-        T: GrpcService<tonic::body::Body>,
+        T: tonic::client::GrpcService<tonic::body::Body>,
         T::Error: Into<StdError>,
-        T::ResponseBody: Body<Data = Bytes> + Send + 'static,
-        <T::ResponseBody as Body>::Error: Into<StdError> + Send,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
     {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> BatchClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<
+                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    >,
+                >,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            BatchClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
         pub async fn calls(
             &mut self,
-            request: impl IntoStreamingRequest<Message = super::CallRequest>,
-        ) -> Reply<Streaming<super::CallResponse>> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.batch.Batch/Calls");
-            self.grpc.streaming(request.into_streaming_request(), path, SizedCodec::default()).await
+            request: impl tonic::IntoStreamingRequest<Message = super::CallRequest>,
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::CallResponse>>, tonic::Status>
+        {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.batch.Batch/Calls");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.batch.Batch", "Calls"));
+            self.inner.streaming(req, path, codec).await
         }
     }
 }
+/// Generated server implementations.
 pub mod batch_server {
-    use crate::service::prelude::*;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with BatchServer.
     #[async_trait]
-    pub trait Batch: Send + Sync + 'static {
-        type CallsStream: Stream<Item = Result<super::CallResponse, Status>> + Send + 'static;
-        async fn calls(&self, request: Request<Streaming<super::CallRequest>>) -> Reply<Self::CallsStream>;
+    pub trait Batch: std::marker::Send + std::marker::Sync + 'static {
+        /// Server streaming response type for the Calls method.
+        type CallsStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::CallResponse, tonic::Status>,
+            > + std::marker::Send
+            + 'static;
+        async fn calls(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::CallRequest>>,
+        ) -> std::result::Result<tonic::Response<Self::CallsStream>, tonic::Status>;
     }
-    pub type BatchServer<T> = Server<T, BatchRouter>;
     #[derive(Debug)]
-    pub struct BatchRouter;
-    impl<T: Batch> Router<T> for BatchRouter {
-        const SERVICE: &'static str = "pintle.batch.Batch";
-        fn route(server: &Server<T, Self>, request: http::Request<impl RequestBody>) -> ResponseFuture {
-            match request.uri().path() {
-                "/pintle.batch.Batch/Calls" => {
-                    server.bidi_stream(request, |service, request| service.calls(request))
-                }
-                _ => unknown_method(),
+    pub struct BatchServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> BatchServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
             }
         }
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for BatchServer<T>
+    where
+        T: Batch,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/pintle.batch.Batch/Calls" => {
+                    #[allow(non_camel_case_types)]
+                    struct CallsSvc<T: Batch>(pub Arc<T>);
+                    impl<T: Batch> tonic::server::StreamingService<super::CallRequest> for CallsSvc<T> {
+                        type Response = super::CallResponse;
+                        type ResponseStream = T::CallsStream;
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::CallRequest>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Batch>::calls(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CallsSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
+            }
+        }
+    }
+    impl<T> Clone for BatchServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "pintle.batch.Batch";
+    impl<T> tonic::server::NamedService for BatchServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -8,6 +8,7 @@ pub struct Command {
     #[prost(oneof = "command::Command", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub command: ::core::option::Option<command::Command>,
 }
+/// Nested message and enum types in `Command`.
 pub mod command {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Command {
@@ -34,6 +35,7 @@ pub struct AuthChange {
     #[prost(oneof = "auth_change::Change", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub change: ::core::option::Option<auth_change::Change>,
 }
+/// Nested message and enum types in `AuthChange`.
 pub mod auth_change {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Change {
@@ -103,6 +105,7 @@ pub struct Outcome {
     #[prost(oneof = "outcome::Outcome", tags = "1, 2, 3, 4, 5")]
     pub outcome: ::core::option::Option<outcome::Outcome>,
 }
+/// Nested message and enum types in `Outcome`.
 pub mod outcome {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Outcome {
@@ -137,6 +140,34 @@ pub enum Refusal {
     LeaseExists = 4,
     KeyNotFound = 5,
 }
+impl Refusal {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "REFUSAL_UNSPECIFIED",
+            Self::Compacted => "REFUSAL_COMPACTED",
+            Self::FutureRevision => "REFUSAL_FUTURE_REVISION",
+            Self::LeaseNotFound => "REFUSAL_LEASE_NOT_FOUND",
+            Self::LeaseExists => "REFUSAL_LEASE_EXISTS",
+            Self::KeyNotFound => "REFUSAL_KEY_NOT_FOUND",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "REFUSAL_UNSPECIFIED" => Some(Self::Unspecified),
+            "REFUSAL_COMPACTED" => Some(Self::Compacted),
+            "REFUSAL_FUTURE_REVISION" => Some(Self::FutureRevision),
+            "REFUSAL_LEASE_NOT_FOUND" => Some(Self::LeaseNotFound),
+            "REFUSAL_LEASE_EXISTS" => Some(Self::LeaseExists),
+            "REFUSAL_KEY_NOT_FOUND" => Some(Self::KeyNotFound),
+            _ => None,
+        }
+    }
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum AuthError {
@@ -163,4 +194,66 @@ pub enum AuthError {
     SimilarTenant = 20,
     TooManyLeases = 21,
     VersionHeldBack = 22,
+}
+impl AuthError {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::PermissionDenied => "AUTH_ERROR_PERMISSION_DENIED",
+            Self::UserEmpty => "AUTH_ERROR_USER_EMPTY",
+            Self::UserExists => "AUTH_ERROR_USER_EXISTS",
+            Self::UserNotFound => "AUTH_ERROR_USER_NOT_FOUND",
+            Self::RoleEmpty => "AUTH_ERROR_ROLE_EMPTY",
+            Self::RoleExists => "AUTH_ERROR_ROLE_EXISTS",
+            Self::RoleNotFound => "AUTH_ERROR_ROLE_NOT_FOUND",
+            Self::RoleNotGranted => "AUTH_ERROR_ROLE_NOT_GRANTED",
+            Self::PermissionNotGiven => "AUTH_ERROR_PERMISSION_NOT_GIVEN",
+            Self::PermissionNotGranted => "AUTH_ERROR_PERMISSION_NOT_GRANTED",
+            Self::NoRootUser => "AUTH_ERROR_NO_ROOT_USER",
+            Self::NoRootRole => "AUTH_ERROR_NO_ROOT_ROLE",
+            Self::InvalidManagement => "AUTH_ERROR_INVALID_MANAGEMENT",
+            Self::NotEnabled => "AUTH_ERROR_NOT_ENABLED",
+            Self::WrongPassword => "AUTH_ERROR_WRONG_PASSWORD",
+            Self::InvalidToken => "AUTH_ERROR_INVALID_TOKEN",
+            Self::NoPasswordUser => "AUTH_ERROR_NO_PASSWORD_USER",
+            Self::PasswordTooLong => "AUTH_ERROR_PASSWORD_TOO_LONG",
+            Self::TooManyUsers => "AUTH_ERROR_TOO_MANY_USERS",
+            Self::InvalidTenant => "AUTH_ERROR_INVALID_TENANT",
+            Self::SimilarTenant => "AUTH_ERROR_SIMILAR_TENANT",
+            Self::TooManyLeases => "AUTH_ERROR_TOO_MANY_LEASES",
+            Self::VersionHeldBack => "AUTH_ERROR_VERSION_HELD_BACK",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "AUTH_ERROR_PERMISSION_DENIED" => Some(Self::PermissionDenied),
+            "AUTH_ERROR_USER_EMPTY" => Some(Self::UserEmpty),
+            "AUTH_ERROR_USER_EXISTS" => Some(Self::UserExists),
+            "AUTH_ERROR_USER_NOT_FOUND" => Some(Self::UserNotFound),
+            "AUTH_ERROR_ROLE_EMPTY" => Some(Self::RoleEmpty),
+            "AUTH_ERROR_ROLE_EXISTS" => Some(Self::RoleExists),
+            "AUTH_ERROR_ROLE_NOT_FOUND" => Some(Self::RoleNotFound),
+            "AUTH_ERROR_ROLE_NOT_GRANTED" => Some(Self::RoleNotGranted),
+            "AUTH_ERROR_PERMISSION_NOT_GIVEN" => Some(Self::PermissionNotGiven),
+            "AUTH_ERROR_PERMISSION_NOT_GRANTED" => Some(Self::PermissionNotGranted),
+            "AUTH_ERROR_NO_ROOT_USER" => Some(Self::NoRootUser),
+            "AUTH_ERROR_NO_ROOT_ROLE" => Some(Self::NoRootRole),
+            "AUTH_ERROR_INVALID_MANAGEMENT" => Some(Self::InvalidManagement),
+            "AUTH_ERROR_NOT_ENABLED" => Some(Self::NotEnabled),
+            "AUTH_ERROR_WRONG_PASSWORD" => Some(Self::WrongPassword),
+            "AUTH_ERROR_INVALID_TOKEN" => Some(Self::InvalidToken),
+            "AUTH_ERROR_NO_PASSWORD_USER" => Some(Self::NoPasswordUser),
+            "AUTH_ERROR_PASSWORD_TOO_LONG" => Some(Self::PasswordTooLong),
+            "AUTH_ERROR_TOO_MANY_USERS" => Some(Self::TooManyUsers),
+            "AUTH_ERROR_INVALID_TENANT" => Some(Self::InvalidTenant),
+            "AUTH_ERROR_SIMILAR_TENANT" => Some(Self::SimilarTenant),
+            "AUTH_ERROR_TOO_MANY_LEASES" => Some(Self::TooManyLeases),
+            "AUTH_ERROR_VERSION_HELD_BACK" => Some(Self::VersionHeldBack),
+            _ => None,
+        }
+    }
 }

@@ -64,6 +64,7 @@ pub struct AppendResponse {
     #[prost(oneof = "append_response::Outcome", tags = "1, 2, 3, 4")]
     pub outcome: ::core::option::Option<append_response::Outcome>,
 }
+/// Nested message and enum types in `AppendResponse`.
 pub mod append_response {
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Outcome {
@@ -200,6 +201,7 @@ pub struct ChangeMembershipRequest {
     #[prost(oneof = "change_membership_request::Change", tags = "1, 2, 3, 4, 5, 6, 8")]
     pub change: ::core::option::Option<change_membership_request::Change>,
 }
+/// Nested message and enum types in `ChangeMembershipRequest`.
 pub mod change_membership_request {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Change {
@@ -288,226 +290,989 @@ pub enum MemberPart {
     Attributes = 1,
     PeerUrls = 2,
 }
-pub mod peer_client {
-    use crate::service::prelude::*;
-    pub type PeerClient<T> = Client<T, PeerMethods>;
-    #[derive(Debug, Clone)]
-    pub struct PeerMethods;
-    impl<T> PeerClient<T>
-    where
-        T: GrpcService<tonic::body::Body>,
-        T::Error: Into<StdError>,
-        T::ResponseBody: Body<Data = Bytes> + Send + 'static,
-        <T::ResponseBody as Body>::Error: Into<StdError> + Send,
-    {
-        pub async fn introduce(
-            &mut self,
-            request: impl IntoRequest<super::IntroduceRequest>,
-        ) -> Reply<super::IntroduceResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/Introduce");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
+impl MemberPart {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Whole => "WHOLE",
+            Self::Attributes => "ATTRIBUTES",
+            Self::PeerUrls => "PEER_URLS",
         }
-        pub async fn members(
-            &mut self,
-            request: impl IntoRequest<super::MembersRequest>,
-        ) -> Reply<super::MembersResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/Members");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn append(
-            &mut self,
-            request: impl IntoStreamingRequest<Message = super::AppendRequest>,
-        ) -> Reply<Streaming<super::AppendResponse>> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/Append");
-            self.grpc.streaming(request.into_streaming_request(), path, SizedCodec::default()).await
-        }
-        pub async fn vote(
-            &mut self,
-            request: impl IntoRequest<super::VoteRequest>,
-        ) -> Reply<super::VoteResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/Vote");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn transfer_leader(
-            &mut self,
-            request: impl IntoRequest<super::TransferLeaderRequest>,
-        ) -> Reply<super::TransferLeaderResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/TransferLeader");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn install_snapshot(
-            &mut self,
-            request: impl IntoStreamingRequest<Message = super::InstallSnapshotRequest>,
-        ) -> Reply<super::InstallSnapshotResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/InstallSnapshot");
-            self.grpc.client_streaming(request.into_streaming_request(), path, SizedCodec::default()).await
-        }
-        pub async fn fetch_snapshot(
-            &mut self,
-            request: impl IntoRequest<super::FetchSnapshotRequest>,
-        ) -> Reply<Streaming<super::SnapshotPart>> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/FetchSnapshot");
-            self.grpc.server_streaming(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn read_index(
-            &mut self,
-            request: impl IntoStreamingRequest<Message = super::ReadIndexRequest>,
-        ) -> Reply<Streaming<super::ReadIndexResponse>> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/ReadIndex");
-            self.grpc.streaming(request.into_streaming_request(), path, SizedCodec::default()).await
-        }
-        pub async fn propose(
-            &mut self,
-            request: impl IntoRequest<super::ProposeRequest>,
-        ) -> Reply<super::ProposeResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/Propose");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn change_membership(
-            &mut self,
-            request: impl IntoRequest<super::ChangeMembershipRequest>,
-        ) -> Reply<super::ChangeMembershipResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/ChangeMembership");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn keep_alive(
-            &mut self,
-            request: impl IntoRequest<super::KeepAliveRequest>,
-        ) -> Reply<super::KeepAliveResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/KeepAlive");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn time_to_live(
-            &mut self,
-            request: impl IntoRequest<super::TimeToLiveRequest>,
-        ) -> Reply<super::TimeToLiveResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/TimeToLive");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn lead(
-            &mut self,
-            request: impl IntoRequest<super::LeadRequest>,
-        ) -> Reply<super::LeadResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/Lead");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
-        }
-        pub async fn hash(
-            &mut self,
-            request: impl IntoRequest<super::HashRequest>,
-        ) -> Reply<super::HashResponse> {
-            self.grpc.ready().await.map_err(not_ready)?;
-            let path = PathAndQuery::from_static("/pintle.peer.Peer/Hash");
-            self.grpc.unary(request.into_request(), path, SizedCodec::default()).await
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "WHOLE" => Some(Self::Whole),
+            "ATTRIBUTES" => Some(Self::Attributes),
+            "PEER_URLS" => Some(Self::PeerUrls),
+            _ => None,
         }
     }
 }
+/// Generated client implementations.
+pub mod peer_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use
+    )]
+    use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
+    #[derive(Debug, Clone)]
+    pub struct PeerClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> PeerClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> PeerClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<
+                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    >,
+                >,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            PeerClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        pub async fn introduce(
+            &mut self,
+            request: impl tonic::IntoRequest<super::IntroduceRequest>,
+        ) -> std::result::Result<tonic::Response<super::IntroduceResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Introduce");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Introduce"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn members(
+            &mut self,
+            request: impl tonic::IntoRequest<super::MembersRequest>,
+        ) -> std::result::Result<tonic::Response<super::MembersResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Members");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Members"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn append(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::AppendRequest>,
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::AppendResponse>>, tonic::Status>
+        {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Append");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Append"));
+            self.inner.streaming(req, path, codec).await
+        }
+        pub async fn vote(
+            &mut self,
+            request: impl tonic::IntoRequest<super::VoteRequest>,
+        ) -> std::result::Result<tonic::Response<super::VoteResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Vote");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Vote"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn transfer_leader(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TransferLeaderRequest>,
+        ) -> std::result::Result<tonic::Response<super::TransferLeaderResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/TransferLeader");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "TransferLeader"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn install_snapshot(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::InstallSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::InstallSnapshotResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/InstallSnapshot");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "InstallSnapshot"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn fetch_snapshot(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FetchSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::SnapshotPart>>, tonic::Status>
+        {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/FetchSnapshot");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "FetchSnapshot"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        pub async fn read_index(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::ReadIndexRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ReadIndexResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/ReadIndex");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "ReadIndex"));
+            self.inner.streaming(req, path, codec).await
+        }
+        pub async fn propose(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ProposeRequest>,
+        ) -> std::result::Result<tonic::Response<super::ProposeResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Propose");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Propose"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn change_membership(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ChangeMembershipRequest>,
+        ) -> std::result::Result<tonic::Response<super::ChangeMembershipResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/ChangeMembership");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "ChangeMembership"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn keep_alive(
+            &mut self,
+            request: impl tonic::IntoRequest<super::KeepAliveRequest>,
+        ) -> std::result::Result<tonic::Response<super::KeepAliveResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/KeepAlive");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "KeepAlive"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn time_to_live(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TimeToLiveRequest>,
+        ) -> std::result::Result<tonic::Response<super::TimeToLiveResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/TimeToLive");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "TimeToLive"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn lead(
+            &mut self,
+            request: impl tonic::IntoRequest<super::LeadRequest>,
+        ) -> std::result::Result<tonic::Response<super::LeadResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Lead");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Lead"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn hash(
+            &mut self,
+            request: impl tonic::IntoRequest<super::HashRequest>,
+        ) -> std::result::Result<tonic::Response<super::HashResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+            let codec = crate::codec::SizedCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Hash");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Hash"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
 pub mod peer_server {
-    use crate::service::prelude::*;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with PeerServer.
     #[async_trait]
-    pub trait Peer: Send + Sync + 'static {
+    pub trait Peer: std::marker::Send + std::marker::Sync + 'static {
         async fn introduce(
             &self,
-            request: Request<super::IntroduceRequest>,
-        ) -> Reply<super::IntroduceResponse>;
-        async fn members(&self, request: Request<super::MembersRequest>) -> Reply<super::MembersResponse>;
-        type AppendStream: Stream<Item = Result<super::AppendResponse, Status>> + Send + 'static;
+            request: tonic::Request<super::IntroduceRequest>,
+        ) -> std::result::Result<tonic::Response<super::IntroduceResponse>, tonic::Status>;
+        async fn members(
+            &self,
+            request: tonic::Request<super::MembersRequest>,
+        ) -> std::result::Result<tonic::Response<super::MembersResponse>, tonic::Status>;
+        /// Server streaming response type for the Append method.
+        type AppendStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::AppendResponse, tonic::Status>,
+            > + std::marker::Send
+            + 'static;
         async fn append(
             &self,
-            request: Request<Streaming<super::AppendRequest>>,
-        ) -> Reply<Self::AppendStream>;
-        async fn vote(&self, request: Request<super::VoteRequest>) -> Reply<super::VoteResponse>;
+            request: tonic::Request<tonic::Streaming<super::AppendRequest>>,
+        ) -> std::result::Result<tonic::Response<Self::AppendStream>, tonic::Status>;
+        async fn vote(
+            &self,
+            request: tonic::Request<super::VoteRequest>,
+        ) -> std::result::Result<tonic::Response<super::VoteResponse>, tonic::Status>;
         async fn transfer_leader(
             &self,
-            request: Request<super::TransferLeaderRequest>,
-        ) -> Reply<super::TransferLeaderResponse>;
+            request: tonic::Request<super::TransferLeaderRequest>,
+        ) -> std::result::Result<tonic::Response<super::TransferLeaderResponse>, tonic::Status>;
         async fn install_snapshot(
             &self,
-            request: Request<Streaming<super::InstallSnapshotRequest>>,
-        ) -> Reply<super::InstallSnapshotResponse>;
-        type FetchSnapshotStream: Stream<Item = Result<super::SnapshotPart, Status>> + Send + 'static;
+            request: tonic::Request<tonic::Streaming<super::InstallSnapshotRequest>>,
+        ) -> std::result::Result<tonic::Response<super::InstallSnapshotResponse>, tonic::Status>;
+        /// Server streaming response type for the FetchSnapshot method.
+        type FetchSnapshotStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::SnapshotPart, tonic::Status>,
+            > + std::marker::Send
+            + 'static;
         async fn fetch_snapshot(
             &self,
-            request: Request<super::FetchSnapshotRequest>,
-        ) -> Reply<Self::FetchSnapshotStream>;
-        type ReadIndexStream: Stream<Item = Result<super::ReadIndexResponse, Status>> + Send + 'static;
+            request: tonic::Request<super::FetchSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<Self::FetchSnapshotStream>, tonic::Status>;
+        /// Server streaming response type for the ReadIndex method.
+        type ReadIndexStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::ReadIndexResponse, tonic::Status>,
+            > + std::marker::Send
+            + 'static;
         async fn read_index(
             &self,
-            request: Request<Streaming<super::ReadIndexRequest>>,
-        ) -> Reply<Self::ReadIndexStream>;
-        async fn propose(&self, request: Request<super::ProposeRequest>) -> Reply<super::ProposeResponse>;
+            request: tonic::Request<tonic::Streaming<super::ReadIndexRequest>>,
+        ) -> std::result::Result<tonic::Response<Self::ReadIndexStream>, tonic::Status>;
+        async fn propose(
+            &self,
+            request: tonic::Request<super::ProposeRequest>,
+        ) -> std::result::Result<tonic::Response<super::ProposeResponse>, tonic::Status>;
         async fn change_membership(
             &self,
-            request: Request<super::ChangeMembershipRequest>,
-        ) -> Reply<super::ChangeMembershipResponse>;
+            request: tonic::Request<super::ChangeMembershipRequest>,
+        ) -> std::result::Result<tonic::Response<super::ChangeMembershipResponse>, tonic::Status>;
         async fn keep_alive(
             &self,
-            request: Request<super::KeepAliveRequest>,
-        ) -> Reply<super::KeepAliveResponse>;
+            request: tonic::Request<super::KeepAliveRequest>,
+        ) -> std::result::Result<tonic::Response<super::KeepAliveResponse>, tonic::Status>;
         async fn time_to_live(
             &self,
-            request: Request<super::TimeToLiveRequest>,
-        ) -> Reply<super::TimeToLiveResponse>;
-        async fn lead(&self, request: Request<super::LeadRequest>) -> Reply<super::LeadResponse>;
-        async fn hash(&self, request: Request<super::HashRequest>) -> Reply<super::HashResponse>;
+            request: tonic::Request<super::TimeToLiveRequest>,
+        ) -> std::result::Result<tonic::Response<super::TimeToLiveResponse>, tonic::Status>;
+        async fn lead(
+            &self,
+            request: tonic::Request<super::LeadRequest>,
+        ) -> std::result::Result<tonic::Response<super::LeadResponse>, tonic::Status>;
+        async fn hash(
+            &self,
+            request: tonic::Request<super::HashRequest>,
+        ) -> std::result::Result<tonic::Response<super::HashResponse>, tonic::Status>;
     }
-    pub type PeerServer<T> = Server<T, PeerRouter>;
     #[derive(Debug)]
-    pub struct PeerRouter;
-    impl<T: Peer> Router<T> for PeerRouter {
-        const SERVICE: &'static str = "pintle.peer.Peer";
-        fn route(server: &Server<T, Self>, request: http::Request<impl RequestBody>) -> ResponseFuture {
-            match request.uri().path() {
-                "/pintle.peer.Peer/Introduce" => {
-                    server.unary(request, |service, request| service.introduce(request))
-                }
-                "/pintle.peer.Peer/Members" => {
-                    server.unary(request, |service, request| service.members(request))
-                }
-                "/pintle.peer.Peer/Append" => {
-                    server.bidi_stream(request, |service, request| service.append(request))
-                }
-                "/pintle.peer.Peer/Vote" => server.unary(request, |service, request| service.vote(request)),
-                "/pintle.peer.Peer/TransferLeader" => {
-                    server.unary(request, |service, request| service.transfer_leader(request))
-                }
-                "/pintle.peer.Peer/InstallSnapshot" => {
-                    server.client_stream(request, |service, request| service.install_snapshot(request))
-                }
-                "/pintle.peer.Peer/FetchSnapshot" => {
-                    server.server_stream(request, |service, request| service.fetch_snapshot(request))
-                }
-                "/pintle.peer.Peer/ReadIndex" => {
-                    server.bidi_stream(request, |service, request| service.read_index(request))
-                }
-                "/pintle.peer.Peer/Propose" => {
-                    server.unary(request, |service, request| service.propose(request))
-                }
-                "/pintle.peer.Peer/ChangeMembership" => {
-                    server.unary(request, |service, request| service.change_membership(request))
-                }
-                "/pintle.peer.Peer/KeepAlive" => {
-                    server.unary(request, |service, request| service.keep_alive(request))
-                }
-                "/pintle.peer.Peer/TimeToLive" => {
-                    server.unary(request, |service, request| service.time_to_live(request))
-                }
-                "/pintle.peer.Peer/Lead" => server.unary(request, |service, request| service.lead(request)),
-                "/pintle.peer.Peer/Hash" => server.unary(request, |service, request| service.hash(request)),
-                _ => unknown_method(),
+    pub struct PeerServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> PeerServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
             }
         }
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for PeerServer<T>
+    where
+        T: Peer,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/pintle.peer.Peer/Introduce" => {
+                    #[allow(non_camel_case_types)]
+                    struct IntroduceSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::IntroduceRequest> for IntroduceSvc<T> {
+                        type Response = super::IntroduceResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::IntroduceRequest>) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::introduce(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = IntroduceSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/Members" => {
+                    #[allow(non_camel_case_types)]
+                    struct MembersSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::MembersRequest> for MembersSvc<T> {
+                        type Response = super::MembersResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::MembersRequest>) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::members(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = MembersSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/Append" => {
+                    #[allow(non_camel_case_types)]
+                    struct AppendSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::StreamingService<super::AppendRequest> for AppendSvc<T> {
+                        type Response = super::AppendResponse;
+                        type ResponseStream = T::AppendStream;
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::AppendRequest>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::append(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AppendSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/Vote" => {
+                    #[allow(non_camel_case_types)]
+                    struct VoteSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::VoteRequest> for VoteSvc<T> {
+                        type Response = super::VoteResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::VoteRequest>) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::vote(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = VoteSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/TransferLeader" => {
+                    #[allow(non_camel_case_types)]
+                    struct TransferLeaderSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::TransferLeaderRequest> for TransferLeaderSvc<T> {
+                        type Response = super::TransferLeaderResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TransferLeaderRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::transfer_leader(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TransferLeaderSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/InstallSnapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct InstallSnapshotSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::InstallSnapshotRequest> for InstallSnapshotSvc<T> {
+                        type Response = super::InstallSnapshotResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::InstallSnapshotRequest>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::install_snapshot(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = InstallSnapshotSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/FetchSnapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct FetchSnapshotSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ServerStreamingService<super::FetchSnapshotRequest> for FetchSnapshotSvc<T> {
+                        type Response = super::SnapshotPart;
+                        type ResponseStream = T::FetchSnapshotStream;
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FetchSnapshotRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::fetch_snapshot(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FetchSnapshotSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/ReadIndex" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadIndexSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::StreamingService<super::ReadIndexRequest> for ReadIndexSvc<T> {
+                        type Response = super::ReadIndexResponse;
+                        type ResponseStream = T::ReadIndexStream;
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::ReadIndexRequest>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::read_index(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadIndexSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/Propose" => {
+                    #[allow(non_camel_case_types)]
+                    struct ProposeSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::ProposeRequest> for ProposeSvc<T> {
+                        type Response = super::ProposeResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ProposeRequest>) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::propose(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ProposeSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/ChangeMembership" => {
+                    #[allow(non_camel_case_types)]
+                    struct ChangeMembershipSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::ChangeMembershipRequest> for ChangeMembershipSvc<T> {
+                        type Response = super::ChangeMembershipResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ChangeMembershipRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::change_membership(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ChangeMembershipSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/KeepAlive" => {
+                    #[allow(non_camel_case_types)]
+                    struct KeepAliveSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::KeepAliveRequest> for KeepAliveSvc<T> {
+                        type Response = super::KeepAliveResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::KeepAliveRequest>) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::keep_alive(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = KeepAliveSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/TimeToLive" => {
+                    #[allow(non_camel_case_types)]
+                    struct TimeToLiveSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::TimeToLiveRequest> for TimeToLiveSvc<T> {
+                        type Response = super::TimeToLiveResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TimeToLiveRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::time_to_live(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TimeToLiveSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/Lead" => {
+                    #[allow(non_camel_case_types)]
+                    struct LeadSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::LeadRequest> for LeadSvc<T> {
+                        type Response = super::LeadResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::LeadRequest>) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::lead(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LeadSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/pintle.peer.Peer/Hash" => {
+                    #[allow(non_camel_case_types)]
+                    struct HashSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::HashRequest> for HashSvc<T> {
+                        type Response = super::HashResponse;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::HashRequest>) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move { <T as Peer>::hash(&inner, request).await };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = HashSvc(inner);
+                        let codec = crate::codec::SizedCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
+            }
+        }
+    }
+    impl<T> Clone for PeerServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "pintle.peer.Peer";
+    impl<T> tonic::server::NamedService for PeerServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -34,6 +34,7 @@ pub struct Entry {
     #[prost(oneof = "entry::Payload", tags = "2, 3")]
     pub payload: ::core::option::Option<entry::Payload>,
 }
+/// Nested message and enum types in `Entry`.
 pub mod entry {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Payload {
