@@ -1,8 +1,8 @@
-//! The tests that every implementation of [`Storage`](crate::Storage) must pass: in memory, one member, three members,
+//! The tests that every implementation of [`Storage`] must pass: in memory, one member, three members,
 //! and etcd. They only use the trait, and each case gets a new, empty store as its [`Subject`].
 //!
 //! [`for_each_storage_case!`](crate::for_each_storage_case) lists the cases. An implementation makes its own
-//! tests of them with a macro, as `tests/memory.rs` of this crate does. Cases fail by panicking.
+//! tests of them with a macro, as `tests/memory.rs` of `pintle-storage` does. Cases fail by panicking.
 
 mod cases;
 mod steps;
@@ -10,7 +10,7 @@ mod test_watch;
 
 pub use cases::{CASES, Case};
 
-use crate::Storage;
+use pintle_storage::Storage;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;

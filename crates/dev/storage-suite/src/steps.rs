@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{
+use pintle_storage::{
     Error, KeyRange, KeyValue, Lease, Op, RangeRequest, RangeResponse, Revision, Storage, Txn, TxnResponse,
 };
 

@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use tokio::time::timeout;
 
 use super::steps::{revision, text};
-use crate::{Error, Event, KeyRange, Revision, Storage, WatchRequest, WatchStream, WatchUpdate};
+use pintle_storage::{Error, Event, KeyRange, Revision, Storage, WatchRequest, WatchStream, WatchUpdate};
 
 /// Longer than any store takes to deliver an event. This costs nothing when the clock is paused.
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -4,8 +4,8 @@ use crate::fixtures::{get, operation, options, put, suite_subject, txn};
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::Node;
 use pintle_raftstore::peers::InProcessTransport;
-use pintle_storage::suite::{Subject, run};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
+use pintle_storage_suite::{Subject, run};
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::etcdserverpb::request_op::Request;
 use std::path::Path;
@@ -36,7 +36,7 @@ macro_rules! a_test_each {
     };
 }
 
-pintle_storage::for_each_storage_case!(a_test_each);
+pintle_storage_suite::for_each_storage_case!(a_test_each);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_writes_survive_every_kind_of_stop() {

@@ -4,7 +4,7 @@ use pintle_raftstore::log;
 use pintle_raftstore::node::{Node, Options, ResourceLimits};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Storage;
-use pintle_storage::suite::{Running, Subject};
+use pintle_storage_suite::{Running, Subject};
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};

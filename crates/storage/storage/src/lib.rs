@@ -1,6 +1,6 @@
 //! Storage interface of the API server, in etcd's terms: ordered keys, opaque values, one revision counter, watches and
-//! leases. It contains the [`Storage`] trait, an in-memory implementation ([`memory::Memory`]), a client of etcd's API
-//! ([`etcd::Etcd`]), and the conformance [`suite`] for all implementations.
+//! leases. It contains the [`Storage`] trait, an in-memory implementation ([`memory::Memory`]), and a client of etcd's API
+//! ([`etcd::Etcd`]).
 //!
 //! The crate does not know what a value means: no schemas, resources or HTTP status codes. It never repeats a request
 //! that may have been applied, and does not authorize callers.
@@ -9,7 +9,6 @@ pub mod dial;
 pub mod etcd;
 pub mod key;
 pub mod memory;
-pub mod suite;
 pub mod trace;
 
 mod batcher;

@@ -1,4 +1,4 @@
-//! The [`Storage`] trait. The [`suite`](crate::suite) tests that every implementation behaves as described here.
+//! The [`Storage`] trait. `pintle-storage-suite` tests that every implementation behaves as described here.
 
 use std::pin::Pin;
 use std::sync::Arc;

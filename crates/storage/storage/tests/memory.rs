@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pintle_storage::Storage;
 use pintle_storage::memory::Memory;
-use pintle_storage::suite::{CASES, Running, Subject, run};
+use pintle_storage_suite::{CASES, Running, Subject, run};
 
 struct InMemory(Arc<Memory>);
 
@@ -34,7 +34,7 @@ macro_rules! a_test_each {
     };
 }
 
-pintle_storage::for_each_storage_case!(a_test_each);
+pintle_storage_suite::for_each_storage_case!(a_test_each);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn suite_passes_on_several_threads() {

@@ -1,9 +1,9 @@
 //! Compaction: which requests fail afterwards, and what must not change.
 
-use crate::suite::Subject;
-use crate::suite::steps::{delete, everything, get, keys, put, range, range_error, txn_error, value};
-use crate::suite::test_watch::{TestWatch, lines};
-use crate::{Error, KeyRange, Op, Revision, Storage, Txn, WatchRequest};
+use crate::Subject;
+use crate::steps::{delete, everything, get, keys, put, range, range_error, txn_error, value};
+use crate::test_watch::{TestWatch, lines};
+use pintle_storage::{Error, KeyRange, Op, Revision, Storage, Txn, WatchRequest};
 
 pub(super) async fn read_below_compacted_revision_is_rejected(subject: &dyn Subject) {
     let storage = subject.storage();

@@ -1,8 +1,8 @@
 //! Comparisons of each target with each relation.
 
-use crate::suite::Subject;
-use crate::suite::steps::{delete, put, put_leased, txn};
-use crate::{Compare, LeaseId, Relation, Revision, Storage, Target, Txn};
+use crate::Subject;
+use crate::steps::{delete, put, put_leased, txn};
+use pintle_storage::{Compare, LeaseId, Relation, Revision, Storage, Target, Txn};
 use std::time::Duration;
 
 pub(super) async fn mod_revision(subject: &dyn Subject) {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use tokio::task::{JoinSet, yield_now};
 
-use crate::suite::Subject;
-use crate::suite::steps::{get, put, put_op, range, revision, text, txn, value};
-use crate::suite::test_watch::{TestWatch, lines};
-use crate::{Compare, KeyRange, Op, OpResponse, RangeRequest, Revision, Storage, Txn, WatchRequest};
+use crate::Subject;
+use crate::steps::{get, put, put_op, range, revision, text, txn, value};
+use crate::test_watch::{TestWatch, lines};
+use pintle_storage::{Compare, KeyRange, Op, OpResponse, RangeRequest, Revision, Storage, Txn, WatchRequest};
 
 const TASKS: usize = 10;
 

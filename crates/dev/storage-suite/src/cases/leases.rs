@@ -3,10 +3,10 @@
 use std::time::Duration;
 use tokio::time::Instant;
 
-use crate::suite::Subject;
-use crate::suite::steps::{all_keys, delete, get, put, put_leased, revision, text};
-use crate::suite::test_watch::{TestWatch, lines};
-use crate::{Error, KeyRange, Lease, LeaseId, Storage, WatchRequest};
+use crate::Subject;
+use crate::steps::{all_keys, delete, get, put, put_leased, revision, text};
+use crate::test_watch::{TestWatch, lines};
+use pintle_storage::{Error, KeyRange, Lease, LeaseId, Storage, WatchRequest};
 
 /// Long enough not to expire while a slow store is tested.
 const LONG: Duration = Duration::from_secs(600);

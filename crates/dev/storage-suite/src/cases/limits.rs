@@ -1,8 +1,8 @@
 //! The maximum size of a request with etcd's default limits, and the status of a member.
 
-use crate::suite::Subject;
-use crate::suite::steps::{all_keys, get, put, put_op, revision, txn, txn_error};
-use crate::{Compare, Error, Op, OpResponse, Txn};
+use crate::Subject;
+use crate::steps::{all_keys, get, put, put_op, revision, txn, txn_error};
+use pintle_storage::{Compare, Error, Op, OpResponse, Txn};
 
 /// etcd's default limit for the size of a request.
 const REQUEST_BYTES: usize = 1536 * 1024;

@@ -1,9 +1,9 @@
 //! Progress notifications, which tell a watch without events up to which revision there are none.
 
-use crate::suite::Subject;
-use crate::suite::steps::{put, revision};
-use crate::suite::test_watch::{TestWatch, lines};
-use crate::{KeyRange, WatchRequest};
+use crate::Subject;
+use crate::steps::{put, revision};
+use crate::test_watch::{TestWatch, lines};
+use pintle_storage::{KeyRange, WatchRequest};
 
 pub(super) async fn idle_watch_gets_progress(subject: &dyn Subject) {
     let storage = subject.storage();

@@ -1,13 +1,11 @@
 //! Reads: which keys, how many, and at which revision.
 
-use crate::key::successor;
-use crate::suite::Subject;
-use crate::suite::steps::{
-    all_keys, delete, everything, get, keys, put, range, range_error, revision, text, value,
-};
-use crate::{Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn};
+use crate::Subject;
+use crate::steps::{all_keys, delete, everything, get, keys, put, range, range_error, revision, text, value};
 use futures_util::TryStreamExt;
 use futures_util::future::join_all;
+use pintle_storage::key::successor;
+use pintle_storage::{Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn};
 
 pub(super) async fn get_returns_revisions_and_version(subject: &dyn Subject) {
     let storage = subject.storage();

@@ -1,8 +1,8 @@
 //! How revisions and versions are counted.
 
-use crate::suite::Subject;
-use crate::suite::steps::{delete, everything, get, put, put_op, range, revision, txn};
-use crate::{Compare, KeyRange, Op, Revision, Txn};
+use crate::Subject;
+use crate::steps::{delete, everything, get, put, put_op, range, revision, txn};
+use pintle_storage::{Compare, KeyRange, Op, Revision, Txn};
 
 pub(super) async fn empty_store_has_revision_1(subject: &dyn Subject) {
     let storage = subject.storage();

@@ -1,10 +1,10 @@
 //! Transactions: compare and set as pintle uses it, what a transaction reads, and which transactions are rejected.
 
-use crate::suite::Subject;
-use crate::suite::steps::{
+use crate::Subject;
+use crate::steps::{
     all_keys, delete, everything, get, put, put_op, range, revision, text, txn, txn_error, value,
 };
-use crate::{
+use pintle_storage::{
     Compare, Error, KeyRange, KeyValue, LeaseId, Op, OpResponse, RangeRequest, Revision, Txn, TxnResponse,
 };
 

@@ -1,9 +1,9 @@
 //! Watches that start at the current revision.
 
-use crate::suite::Subject;
-use crate::suite::steps::{delete, put, put_op, revision, text, txn};
-use crate::suite::test_watch::{TestWatch, lines};
-use crate::{Compare, Error, Event, KeyRange, KeyValue, Op, Revision, Txn, WatchRequest};
+use crate::Subject;
+use crate::steps::{delete, put, put_op, revision, text, txn};
+use crate::test_watch::{TestWatch, lines};
+use pintle_storage::{Compare, Error, Event, KeyRange, KeyValue, Op, Revision, Txn, WatchRequest};
 
 pub(super) async fn watch_delivers_puts_and_deletes(subject: &dyn Subject) {
     let storage = subject.storage();

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use tokio::task::JoinSet;
 
-use crate::suite::Subject;
-use crate::suite::steps::{delete, put, put_op, revision, txn};
-use crate::suite::test_watch::{TestWatch, lines};
-use crate::{KeyRange, Op, Revision, Storage, Txn, WatchRequest};
+use crate::Subject;
+use crate::steps::{delete, put, put_op, revision, txn};
+use crate::test_watch::{TestWatch, lines};
+use pintle_storage::{KeyRange, Op, Revision, Storage, Txn, WatchRequest};
 
 pub(super) async fn watch_from_past_revision_replays_events(subject: &dyn Subject) {
     let storage = subject.storage();
@@ -95,7 +95,7 @@ pub(super) async fn slow_reader_gets_all_events(subject: &dyn Subject) {
 
     let events = watch.events(writes).await;
     let expected = (1..).map(|step| Revision::new(start.get() + step));
-    assert!(events.iter().map(crate::Event::revision).eq(expected.take(writes)));
+    assert!(events.iter().map(pintle_storage::Event::revision).eq(expected.take(writes)));
 }
 
 pub(super) async fn large_revisions_are_delivered_completely(subject: &dyn Subject) {

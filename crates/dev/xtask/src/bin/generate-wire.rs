@@ -6,7 +6,6 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-
 fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new("proto");
     let out = env::args_os().nth(1).ok_or("the output directory is missing")?;
@@ -21,7 +20,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         "pintle/tenants.proto",
     ];
     // Without the source information, the code has no comments: `proto/` is the documentation.
-let files = protox::Compiler::new([root])?.include_imports(true).open_files(protocols)?.file_descriptor_set();
+    let files =
+        protox::Compiler::new([root])?.include_imports(true).open_files(protocols)?.file_descriptor_set();
 
     // A table of the methods for clients. Members call `pintle.peer` among themselves.
     let mut methods = "pub const METHODS: &[GrpcMethod] = &[".to_owned();
@@ -51,7 +51,7 @@ let files = protox::Compiler::new([root])?.include_imports(true).open_files(prot
 
     for entry in fs::read_dir(out)? {
         let path = entry?.path();
-        
+
         let mut rustfmt = Command::new("rustfmt");
         rustfmt.args(["--edition", "2024", "--config-path", "rustfmt.toml"]).arg(&path);
         if !rustfmt.status()?.success() {
@@ -60,4 +60,3 @@ let files = protox::Compiler::new([root])?.include_imports(true).open_files(prot
     }
     Ok(())
 }
-

@@ -30,7 +30,7 @@ mod watch_streams;
 use crate::fixtures::suite_subject;
 use members::Members;
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::{Subject, run};
+use pintle_storage_suite::{Subject, run};
 use std::sync::Arc;
 
 async fn served(count: usize) -> Arc<dyn Subject> {
@@ -62,4 +62,4 @@ macro_rules! a_test_each {
     };
 }
 
-pintle_storage::for_each_storage_case!(a_test_each);
+pintle_storage_suite::for_each_storage_case!(a_test_each);

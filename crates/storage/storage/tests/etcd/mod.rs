@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::{Running, Subject, run};
 use pintle_storage::{KeyRange, Op, Storage, Txn, WatchRequest, WatchUpdate};
+use pintle_storage_suite::{Running, Subject, run};
 
 use self::server::{Server, version_or_skip};
 use futures_util::StreamExt;
@@ -75,7 +75,7 @@ macro_rules! a_test_each {
     };
 }
 
-pintle_storage::for_each_storage_case!(a_test_each);
+pintle_storage_suite::for_each_storage_case!(a_test_each);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_reader_gets_all_events_without_delaying_others() {
