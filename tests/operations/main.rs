@@ -18,3 +18,4 @@ mod releases;
 mod storage;
 mod support;
 mod tools;
+mod undo;

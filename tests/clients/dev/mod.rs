@@ -8,7 +8,6 @@ mod cluster;
 mod envtest;
 mod failures;
 mod flags;
-mod history;
 pub(crate) mod load;
 mod starts;
 mod users;
