@@ -40,9 +40,6 @@ page_tests!(pages:
 /// Ports in examples. Each is replaced with a free one.
 const EXAMPLE_PORTS: [&str; 5] = ["2379", "2380", "2381", "6443", "8001"];
 
-/// What differs from run to run in the output of the manual: numbers, IDs, times and their units.
-const VARYING: &str = r"[.+-]*\b[0-9a-f]*[0-9][0-9a-f]*( ?(ns|µs|ms|s|B|kB|MB|KiB|MiB))?\b\.*";
-
 async fn follow(name: &str) {
     if !cfg!(target_os = "linux") {
         return skip("use Linux, which has 127.0.0.2 and the GNU tools");
@@ -121,9 +118,8 @@ fn page_steps(settings: &Value, page: &str) -> Vec<Step> {
     assert!(!steps.is_empty(), "the page has no commands");
 
     if !settings.text_at(&["page"]).starts_with("tests/") {
-        let varying = Regex::new(VARYING).unwrap();
         for line in steps.iter_mut().flat_map(|step| &mut step.shown) {
-            *line = varying.replace_all(line, "...").into_owned();
+            *line = page::mask_varying(line);
         }
     }
     steps

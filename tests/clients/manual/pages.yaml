@@ -1,5 +1,6 @@
 # What the pages take for granted. Every command of a page runs, in its order, unless `skip` names it. The output must
-# have the lines that a `console` block shows, in which numbers and IDs may differ.
+# have the lines that a `console` block shows, in which times, sizes, IDs and revisions may differ. A command must
+# succeed, unless the block shows its error.
 #
 #   page      path of the page
 #   needs     commands that must succeed, or the test is skipped with the advice
