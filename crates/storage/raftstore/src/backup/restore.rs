@@ -171,13 +171,16 @@ impl NewMember {
         let member_file = Arc::new(MemberFile::open(data_dir)?);
         member_file.write_identity(&self.restored.identity, State::Member)?;
         data_dir.guard_against_etcd();
-        Stamps::new(data_dir, Arc::clone(&member_file)).renew()?;
 
         // The format is recorded before the first compressed byte is written.
         if self.header.metadata.cluster_version >= compression::CLUSTER_VERSION {
             member_file.record_compression()?;
         }
+
+        let stamps = Stamps::new(data_dir, member_file);
+        stamps.remove_unused()?;
         self.write_snapshot(data_dir, progress)?;
+        stamps.update();
         Ok(self.restored)
     }
 
@@ -416,7 +419,6 @@ impl Drop for NewDataDir {
         // All files were created here, because the directory was empty and is locked. Ignore errors: a member
         // does not start with what is left.
         let _ = restore_guard::unmark_restored(&self.path);
-        let _ = Stamps::remove_all(&self.directory);
         for directory in ["log", "snapshots", GUARD_DIRECTORY] {
             // The directory may be a volume with its `lost+found`, or a link to one.
             let directory = self.path.join(directory);

@@ -21,6 +21,7 @@ mod sled;
 pub(crate) use buffered::BufferedDisk;
 pub use memory::{MemoryDisk, MemoryVolume};
 pub use sled::SledVolume;
+pub(crate) use sled::database_number;
 
 use std::fmt::Debug;
 use std::ops::ControlFlow;

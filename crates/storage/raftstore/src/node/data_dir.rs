@@ -1,5 +1,6 @@
 //! Persistent storage of a member: a data directory on disk or, in simulations, memory with injected faults.
 
+use super::Part;
 use super::local_data_dir::LocalDataDir;
 use crate::disk::{SledVolume, Volume};
 use crate::files::{Files, SystemFiles, reserve};
@@ -36,19 +37,18 @@ pub enum DataDirError {
     },
     /// The log, the snapshots or the state database are those of another data directory. Contains their path.
     #[error(
-        "{} has the files of another data directory. If this member has several disks, mount all of them. If those \
-         files are not needed, move them away",
+        "{} does not belong to the rest of its data directory. If this member has several disks, mount all of them. If \
+         the files there are not needed, move them away, and also the hidden ones",
         .0.display()
     )]
     ForeignPart(PathBuf),
-    /// An earlier copy was put over the directory, and later files are left. Contains their path.
+    /// A copy was put over the directory, and a newer snapshot or state database is left. Contains its path.
     #[error(
-        "{} has files that are newer than member.json, as after an earlier copy was put over the data directory. To go \
-         back to that copy, move the data directory away, and put the copy in its place. To go on with the newer files \
-         instead, remove the files `.stamp-*` in `snapshots/` and `state/`",
+        "{} is newer than member.json, as after a copy was put over the data directory. Move the data directory away. \
+         Then put the whole copy in its place, restore a backup, or let the member get the data from the other members",
         .0.display()
     )]
-    NewerPart(PathBuf),
+    NewerFile(PathBuf),
     /// `member.json` can't be read.
     #[error("{} can't be read: {reason}", path.display())]
     Unreadable {
@@ -87,7 +87,7 @@ pub trait DataDir: Debug + Send + Sync {
     fn guard_against_etcd(&self) {}
 
     /// The directories of the snapshots and of the state database, if they are on a file system. They need not exist.
-    fn stamped_parts(&self) -> Vec<(PathBuf, Arc<dyn Files>)> {
+    fn stamped_parts(&self) -> Vec<(Part, PathBuf, Arc<dyn Files>)> {
         Vec::new()
     }
 
@@ -138,10 +138,10 @@ impl DataDir for LocalDataDir {
         LocalDataDir::guard_against_etcd(self);
     }
 
-    fn stamped_parts(&self) -> Vec<(PathBuf, Arc<dyn Files>)> {
+    fn stamped_parts(&self) -> Vec<(Part, PathBuf, Arc<dyn Files>)> {
         vec![
-            (self.snapshots(), Arc::new(SystemFiles::existing(&self.snapshots()))),
-            (self.state(), Arc::new(SystemFiles::existing(&self.state()))),
+            (Part::Snapshot, self.snapshots(), Arc::new(SystemFiles::existing(&self.snapshots()))),
+            (Part::State, self.state(), Arc::new(SystemFiles::existing(&self.state()))),
         ]
     }
 

@@ -242,7 +242,8 @@ fn name(entry_id: EntryId) -> String {
     format!("{:016x}-{:016x}{SUFFIX}", entry_id.index, entry_id.term)
 }
 
-fn entry_id(name: &str) -> Option<EntryId> {
+/// The last entry of the snapshot with this file name.
+pub(crate) fn entry_id(name: &str) -> Option<EntryId> {
     let (index, term) = name.strip_suffix(SUFFIX)?.split_once('-')?;
     let number = |digits: &str| if digits.len() == 16 { u64::from_str_radix(digits, 16).ok() } else { None };
     Some(EntryId { term: number(term)?, index: number(index)? })

@@ -15,7 +15,8 @@ mod receive;
 
 pub use directory::verify;
 pub(crate) use directory::{
-    complete_names, names, older, read_header, remove_damaged, set_aside, sync_and_prune, verify_part, write,
+    complete_names, entry_id, names, older, read_header, remove_damaged, set_aside, sync_and_prune,
+    verify_part, write,
 };
 pub(crate) use format::{MAGIC, Sink, SnapshotHeader, SnapshotWriter};
 pub(crate) use read::{length, read};

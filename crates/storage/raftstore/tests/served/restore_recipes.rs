@@ -238,3 +238,26 @@ async fn a_restore_accepts_a_new_volume_for_each_part() {
     assert!(machine.path("member/log/lost+found").is_dir());
     assert_serves(&machine.restore("member"), "saved").await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_of_a_longer_history_is_refused_only_while_a_file_of_the_other_history_is_left() {
+    let machine = Machine::new().await;
+    let directory = machine.path("member");
+    let copy = machine.path("copy");
+    write_with_snapshot(&directory, "copied").await;
+    copy_directory(&directory, &copy);
+    for _ in 0..10 {
+        assert_serves(&copy, "copied").await;
+    }
+
+    let node = start(&directory).await.unwrap();
+    eventually!(node.put(put("key", "later")).await).await;
+    node.store().defragment().unwrap();
+    node.stop().await;
+    drop(node);
+
+    copy_directory(&copy, &directory);
+    assert_refused(&directory, "state-2 is newer than").await;
+    fs::remove_dir_all(directory.join("state/state-2")).unwrap();
+    assert_serves(&directory, "copied").await;
+}

@@ -66,6 +66,11 @@ struct SledDisk {
     cache: CacheBound,
 }
 
+/// The number in a name such as `state-2`.
+pub(crate) fn database_number(name: &str) -> Option<u64> {
+    name.strip_prefix(PREFIX)?.parse().ok()
+}
+
 impl SledVolume {
     /// Opens or creates `directory`; each disk caches up to `cache_bytes`.
     ///
@@ -83,10 +88,7 @@ impl SledVolume {
         let mut numbers = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
-            let digits = name.to_str().and_then(|name| name.strip_prefix(PREFIX));
-            if let Some(number) = digits.and_then(|digits| digits.parse::<u64>().ok()) {
-                numbers.push(number);
-            }
+            numbers.extend(name.to_str().and_then(database_number));
         }
 
         numbers.sort_unstable();

@@ -42,12 +42,16 @@ impl<T: ?Sized> Fenced<T> {
         Ok(&self.inner)
     }
 
-    fn prepare_new_file(&self) -> io::Result<&T> {
-        self.member_file.check_owner()?;
-        if let Some(stamps) = &self.stamps {
-            stamps.renew().map_err(io::Error::other)?;
-        }
-        Ok(&self.inner)
+    /// Runs a step that can give the part a new snapshot or state database, and stamps that. The outer error is that of
+    /// the fence.
+    fn stamping<R>(&self, step: impl FnOnce(&T) -> R) -> io::Result<R> {
+        let inner = self.checked()?;
+        let Some(stamps) = &self.stamps else { return Ok(step(inner)) };
+
+        stamps.remove_unused().map_err(io::Error::other)?;
+        let outcome = step(inner);
+        stamps.update();
+        Ok(outcome)
     }
 }
 
@@ -98,7 +102,7 @@ impl Files for Fenced<dyn Files> {
     }
 
     fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
-        self.prepare_new_file()?.create(name, size)
+        self.checked()?.create(name, size)
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
@@ -106,7 +110,7 @@ impl Files for Fenced<dyn Files> {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.checked()?.rename(from, to)
+        self.stamping(|files| files.rename(from, to))?
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -130,7 +134,7 @@ impl Volume for Fenced<dyn Volume> {
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
-        self.prepare_new_file().map_err(|error| unchangeable(&error))?.create()
+        self.stamping(Volume::create).map_err(|error| unchangeable(&error))?
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {

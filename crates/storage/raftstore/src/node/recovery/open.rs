@@ -100,7 +100,7 @@ impl Recovery {
         let (mut log, store) =
             blocking(move || storage.repair(found, member, state, loss, description)).await??;
         record_log(&self.member_file, &mut log).await?;
-        self.stamps.complete()?;
+        self.stamps.update();
         Ok((log, Arc::new(store)))
     }
 
