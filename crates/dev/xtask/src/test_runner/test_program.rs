@@ -5,8 +5,10 @@ use crate::file;
 use crate::program;
 use pintle_meta::Value;
 use std::fs::File;
+use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
 /// One test program: the unit tests of a crate, or one of its integration tests.
 #[derive(Debug)]
@@ -41,14 +43,6 @@ pub(super) fn build(mut cargo_test: Command) -> Result<Vec<TestProgram>, Failure
     Ok(programs)
 }
 
-/// Runs the examples in doc comments, for which cargo builds no program in advance.
-pub(super) fn run_doc_tests(mut cargo_test: Command) -> Result<Finished, Failure> {
-    // Only the names of doc tests match this filter. `--doc` would also start rustdoc for each package that has none.
-    let finished = run_with_log("doc tests", cargo_test.args(["--", "(line"]))?;
-    finished.print();
-    Ok(finished)
-}
-
 impl TestProgram {
     /// The test program that a message of cargo announces, if there is one.
     fn from_message(message: &Value) -> Option<TestProgram> {
@@ -74,12 +68,13 @@ impl TestProgram {
         Ok(names.map(str::to_owned).collect())
     }
 
-    /// Runs the tests that `arguments` select.
-    pub(super) fn run(&self, arguments: &[String]) -> Result<Finished, Failure> {
+    /// The command that runs exactly these tests.
+    pub(super) fn command_for(&self, names: &[String]) -> Command {
         let mut command = self.command();
         // The test harness of a stable Rust reports the time of each test only with this variable.
         command.env("RUSTC_BOOTSTRAP", "1").args(["-Zunstable-options", "--report-time"]);
-        run_with_log(&self.source, command.args(arguments))
+        command.arg("--exact").args(names);
+        command
     }
 
     fn command(&self) -> Command {
@@ -90,28 +85,46 @@ impl TestProgram {
 }
 
 /// The output goes to a file in `target/debug/test-logs`, where it shows which test hangs. A pipe could also be kept
-/// open by a process that a test leaves behind.
-fn run_with_log(name: &str, command: &mut Command) -> Result<Finished, Failure> {
+/// open by a process that a test leaves behind. `on_line` gets each line soon after it is printed.
+pub(super) fn run_with_log(
+    name: &str,
+    command: &mut Command,
+    on_line: impl Fn(&str),
+) -> Result<Finished, Failure> {
     let path = program::built("test-logs")?.join(format!("{}.log", name.replace(['/', ' '], "-")));
     file::write(&path, "")?;
     let open = || File::options().append(true).open(&path).map_err(|error| Failure::file(&path, error));
 
     command.stdin(Stdio::null()).stdout(open()?).stderr(open()?);
-    let status = command.status().map_err(|error| Failure::file(Path::new(name), error))?;
+    let child = command.spawn().map_err(|error| Failure::file(Path::new(name), error))?;
+    let status = follow_log(child, &path, on_line).map_err(|error| Failure::file(&path, error))?;
 
     let output = String::from_utf8_lossy(&file::read(&path)?).into_owned();
     Ok(Finished { name: name.to_owned(), output, has_passed: status.success() })
 }
 
-impl Finished {
-    /// Prints the whole output of a failed program. Of any other, it prints the result and the skipped tests.
-    pub(super) fn print(&self) {
-        println!("Ran {}", self.name);
-        for line in self.output.lines() {
-            let is_result = line.starts_with("test result:") && !line.contains(" 0 passed;");
-            if !self.has_passed || is_result || line.contains("SKIPPED") {
-                println!("{line}");
-            }
+/// Reads the growing log of a process until that process has ended.
+fn follow_log(mut child: Child, path: &Path, on_line: impl Fn(&str)) -> io::Result<ExitStatus> {
+    let mut log = BufReader::new(File::open(path)?);
+    let mut line = Vec::new();
+    loop {
+        // The status comes first, so that the last lines are read after the end.
+        let status = child.try_wait()?;
+        while log.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+            on_line(String::from_utf8_lossy(&line).trim_end());
+            line.clear();
         }
+
+        match status {
+            Some(status) => return Ok(status),
+            None => std::thread::sleep(Duration::from_millis(100)),
+        }
+    }
+}
+
+impl Finished {
+    /// The output of the failed tests, with the logs of their servers. After a crash, it is the whole output.
+    pub(super) fn failures(&self) -> &str {
+        self.output.split_once("\nfailures:\n").map_or(&self.output, |(_, failures)| failures)
     }
 }

@@ -1,91 +1,84 @@
-//! Which tests belong to the first tier, and which to the second.
-//!
-//! The first tier covers every feature of Pintle. The second tier has the slow tests of the packages and of the chart,
-//! and those that run Pintle with other people's programs. A test is in the first tier unless this file names it.
+//! Which tests a run selects. `tests/quick.txt` names the quick ones, and all others are the second tier.
 
-use super::test_program::TestProgram;
-use crate::Outcome;
 use crate::failure::Failure;
 
-/// Test programs, each with the beginnings of the names of its tests in the second tier. A program without any is in
-/// the second tier as a whole.
-const SECOND_TIER: [(&str, &[&str]); 4] = [
-    ("crates/model/catalog/tests/growth/main.rs", &[]),
-    ("crates/storage/storage/tests/main.rs", &["etcd::"]),
-    (
-        "tests/clients/main.rs",
-        &["charts::", "drill::", "languages::", "manual::pages::", "manual::programs::"],
-    ),
-    ("tests/operations/main.rs", &["deployment::", "etcdctl::", "helm::", "monitoring::", "peers::"]),
-];
+const QUICK_LIST: &str = "tests/quick.txt";
 
-/// Modules below those of [`SECOND_TIER`] that stay in the first tier, because no other test covers their features.
-const FIRST_TIER: [&str; 4] =
-    ["deployment::notifications::", "etcd::tls::", "etcdctl::certificates::", "manual::pages::readme"];
+/// Arguments for cargo that build only the programs with quick tests. Each further program costs compilation time.
+pub(super) const QUICK_PROGRAMS: [&str; 3] = ["--test=api", "--test=operations", "--bin=pintle-conform"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tier {
-    First,
+    Quick,
     Second,
+    All,
 }
 
-impl Tier {
-    /// Whether a program has tests in this tier.
-    pub(super) fn has_tests_of(self, program: &TestProgram) -> bool {
-        match second_tier_prefixes(program) {
-            None => self == Tier::First,
-            Some([]) => self == Tier::Second,
-            Some(_) => true,
-        }
+/// One line of the list: the main file of a test program, and the beginning of the names of some of its tests.
+#[derive(Debug)]
+struct Pattern {
+    source: String,
+    prefix: String,
+    has_matched: bool,
+}
+
+/// The list of the quick tests.
+#[derive(Debug)]
+pub(super) struct QuickList(Vec<Pattern>);
+
+impl QuickList {
+    pub(super) fn read() -> Result<QuickList, Failure> {
+        Ok(QuickList::parse(&crate::file::read_text(QUICK_LIST.as_ref())?))
     }
 
-    /// Arguments that make a program run only its tests in this tier.
-    pub(super) fn arguments(self, program: &TestProgram) -> Result<Vec<String>, Failure> {
-        let prefixes = second_tier_prefixes(program).unwrap_or_default();
-        if prefixes.is_empty() {
-            return Ok(Vec::new());
-        }
-
-        // The filters of the test harness would also match in the middle of a name.
-        let mut arguments = vec!["--exact".to_owned()];
-        arguments.extend(self.select(program.list()?, prefixes)?);
-        Ok(arguments)
-    }
-
-    fn select(self, mut names: Vec<String>, second_tier: &[&str]) -> Result<Vec<String>, Failure> {
-        for prefix in second_tier {
-            // Other systems lack some of the modules.
-            if cfg!(target_os = "linux") && !names.iter().any(|name| name.starts_with(prefix)) {
-                return Err(outdated(prefix));
+    fn parse(text: &str) -> QuickList {
+        let mut source = "";
+        let mut patterns = Vec::new();
+        for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
+            if line.starts_with('[') {
+                source = line.trim_matches(['[', ']']);
+            } else {
+                patterns.push(Pattern {
+                    source: source.to_owned(),
+                    prefix: line.to_owned(),
+                    has_matched: false,
+                });
             }
         }
-
-        names.retain(|name| {
-            let is_in = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
-            let is_second = is_in(second_tier) && !is_in(&FIRST_TIER);
-            is_second == (self == Tier::Second)
-        });
-        Ok(names)
+        QuickList(patterns)
     }
-}
 
-/// Fails if the second tier names a program that is gone, whose tests would silently move to the first tier.
-pub(super) fn check_programs_exist(programs: &[TestProgram]) -> Outcome {
-    for (source, _) in SECOND_TIER {
-        if !programs.iter().any(|program| program.source == source) {
-            return Err(outdated(source));
+    /// Returns those tests of a program that are in `tier`, and notes which lines have matched.
+    pub(super) fn select(&mut self, tier: Tier, source: &str, mut names: Vec<String>) -> Vec<String> {
+        names.retain(|name| {
+            let is_quick = self.note_match(source, name);
+            match tier {
+                Tier::Quick => is_quick,
+                Tier::Second => !is_quick,
+                Tier::All => true,
+            }
+        });
+        names
+    }
+
+    fn note_match(&mut self, source: &str, name: &str) -> bool {
+        let found =
+            self.0.iter_mut().find(|pattern| pattern.source == source && name.starts_with(&pattern.prefix));
+        let Some(pattern) = found else { return false };
+        pattern.has_matched = true;
+        true
+    }
+
+    /// Fails if a line has selected nothing. A test that is renamed would otherwise leave the quick tier unnoticed.
+    pub(super) fn check_all_matched(&self) -> Result<(), Failure> {
+        match self.0.iter().find(|pattern| !pattern.has_matched) {
+            // Other systems lack some of the tests.
+            Some(Pattern { source, prefix, .. }) if cfg!(target_os = "linux") => {
+                Err(Failure::Found(format!("{prefix:?} adds no test of {source}; update {QUICK_LIST}")))
+            }
+            _ => Ok(()),
         }
     }
-    Ok(())
-}
-
-fn second_tier_prefixes(program: &TestProgram) -> Option<&'static [&'static str]> {
-    let (_, prefixes) = SECOND_TIER.iter().find(|(source, _)| *source == program.source)?;
-    Some(prefixes)
-}
-
-fn outdated(entry: &str) -> Failure {
-    Failure::Found(format!("no test matches {entry:?}; update the list in {}", file!()))
 }
 
 #[cfg(test)]
@@ -94,17 +87,21 @@ mod tests {
 
     #[test]
     fn each_test_is_in_exactly_one_tier() {
-        let all = ["etcd::puts", "etcd::tls::files", "memory::puts", "peers::etcd::puts"];
-        let select = |tier: Tier| tier.select(all.map(String::from).to_vec(), &["etcd::"]).unwrap();
+        let mut list = QuickList::parse("# A comment.\n[a.rs]\nmemory::\n\n[b.rs]\netcd::");
+        let all = ["memory::puts", "etcd::puts", "peers::memory::puts"].map(String::from);
 
-        assert_eq!(select(Tier::First), all[1..]);
-        assert_eq!(select(Tier::Second), ["etcd::puts"]);
+        assert_eq!(list.select(Tier::Quick, "a.rs", all.to_vec()), all[..1]);
+        assert_eq!(list.select(Tier::Second, "a.rs", all.to_vec()), all[1..]);
+        assert_eq!(list.select(Tier::All, "a.rs", all.to_vec()), all);
     }
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn module_without_tests_is_reported() {
-        let error = Tier::First.select(vec!["etcd::puts".to_owned()], &["renamed::"]).unwrap_err();
-        assert!(error.to_string().starts_with("no test matches \"renamed::\""), "{error}");
+    fn line_without_tests_is_reported() {
+        let mut list = QuickList::parse("[a.rs]\netcd::\nrenamed::");
+        list.select(Tier::Quick, "a.rs", vec!["etcd::puts".to_owned()]);
+
+        let error = list.check_all_matched().unwrap_err();
+        assert!(error.to_string().starts_with("\"renamed::\" adds no test"), "{error}");
     }
 }
