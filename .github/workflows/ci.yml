@@ -65,6 +65,19 @@ jobs:
           persist-credentials: false
       - run: .ci/run --long cluster
 
+  # An advisory can appear without a change of ours, so the run at night matters most.
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          rust-version: "1.95"
+          command: check advisories
+
   macos:
     runs-on: macos-15
     timeout-minutes: 60

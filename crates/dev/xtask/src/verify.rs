@@ -1,7 +1,7 @@
 //! `cargo verify`: the checks of CI, except `.ci/lint` and `cargo cluster`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > wire > tests > second tier
+//! format > features > lint and build > rustdoc > catalog > wire > tests > all tests
 //!        > model > simulate > chaos > soak > benchmarks > instructions       stops at the first failure
 //! ```
 
@@ -43,12 +43,13 @@ fn verify(stages: &mut Stages) -> Outcome {
 
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
+    stages.run("rustdoc", "fix the doc comment that the warning names", rustdoc)?;
     stages.run("catalog", "run `cargo catalog CHECKOUT...` and commit what it writes", catalog::verify)?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
 
     let advice = "run the failed test alone: `cargo tests NAME`";
     stages.run("tests", advice, || program::run(linting(&mut cargo(&["tests"]))))?;
-    stages.run("second tier", advice, || program::run(linting(&mut cargo(&["tests", "--second-tier"]))))?;
+    stages.run("all tests", advice, || program::run(linting(&mut cargo(&["tests", "--all"]))))?;
 
     stages.run("model", "follow the printed steps in `decide`", || {
         program::run(&mut Command::new(program::built("pintle-model")?))
@@ -80,6 +81,14 @@ fn verify(stages: &mut Stages) -> Outcome {
     stages.run("soak", "see docs/operations/soak-test.md", soak::run_briefly)?;
     stages.run("benchmarks", "run the printed command", benchmarks::run_briefly)?;
     stages.run("instructions", "run the printed command", benchmarks::count_instructions)
+}
+
+/// Builds the documentation of all crates. A warning, such as that for a broken link, is an error.
+fn rustdoc() -> Outcome {
+    let mut command =
+        cargo(&["doc", "--quiet", "--no-default-features", "--workspace", "--no-deps", "--keep-going"]);
+    // With the `--cfg`, rustdoc reads the same code as the compiler: see .cargo/config.toml.
+    program::run(command.env("RUSTDOCFLAGS", "--deny warnings --cfg tokio_unstable"))
 }
 
 /// Checks that dev-dependencies add no features to other packages, which `cargo dev` and the tests would each compile.
