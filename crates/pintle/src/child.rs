@@ -3,6 +3,7 @@
 //! Standard input of a child is a pipe from its parent. The child shuts down when the pipe is closed, either by the
 //! parent or by the system when the parent is killed. When it is ready, it prints a line to standard output.
 
+use pintle_command::errln;
 use std::io::{self, Write};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -32,7 +33,7 @@ pub(crate) fn watch_parent() {
         parent_gone.cancel();
 
         std::thread::sleep(END_MAX);
-        eprintln!("error: shutdown took longer than {END_MAX:?}");
+        errln!("error: shutdown took longer than {END_MAX:?}");
         std::process::exit(1);
     });
 }

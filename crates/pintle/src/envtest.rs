@@ -5,6 +5,7 @@
 //! Upstream: sigs.k8s.io/controller-runtime/pkg/envtest.downloadBinaryAssets
 
 use clap::Args;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal;
 use pintle_meta::KubernetesVersion;
@@ -142,7 +143,7 @@ fn link_kubectl(link: &Path) -> Result<(), Failure> {
     let directories = std::env::var_os("PATH").unwrap_or_default();
     let mut candidates = std::env::split_paths(&directories).map(|directory| directory.join("kubectl"));
     let Some(kubectl) = candidates.find(|path| path.is_file()) else {
-        eprintln!(
+        errln!(
             "warning: kubectl is not in PATH; tests can't run it, and DownloadBinaryAssets will download it"
         );
         return Ok(());

@@ -7,7 +7,11 @@
 //!     \-> preflight, envtest
 //!     \-> ctl, encryption, history, revert, top, trace, undelete    in `pintle-tools`
 //! ```
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+#![deny(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "they panic on a closed pipe: use `pintle_command::terminal`"
+)]
 
 mod apiserver;
 mod backend;
@@ -33,6 +37,7 @@ mod umask;
 mod version;
 
 use cli::CliCommand;
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::terminal;
 use pintle_tools::{ctl, encryption, history, revert, top, trace, undelete};
@@ -52,7 +57,7 @@ pub fn main(origin: [&'static str; 3]) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("error: {failure}");
+            errln!("error: {failure}");
             systemd::exit_status(&failure)
         }
     }

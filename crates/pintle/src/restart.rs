@@ -2,6 +2,7 @@
 //! supervisor, and a supervisor sees no failure. A new program image also holds no lock and no file of the old one.
 
 use crate::shutdown::{self, ShutdownListener};
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::runtime;
 use std::os::unix::process::CommandExt;
@@ -43,7 +44,7 @@ pub(crate) fn if_requested(begun: Instant) {
     let earlier = std::env::var(VARIABLE).ok().and_then(|count| count.parse().ok());
     let quick_restarts = earlier.filter(|_| begun.elapsed() < QUICK).unwrap_or(0);
     if quick_restarts >= QUICK_RESTARTS_MAX {
-        eprintln!(
+        errln!(
             "error: the storage is damaged again after {quick_restarts} repairs in a row; replace its disk"
         );
         return;
@@ -64,7 +65,7 @@ pub(crate) fn if_requested(begun: Instant) {
     let mut command = Command::new(program());
     command.arg0(args.next().unwrap_or_default()).args(args).env(VARIABLE, (quick_restarts + 1).to_string());
     let error = paused.map_or_else(|failure| failure.to_string(), |()| command.exec().to_string());
-    eprintln!("error: can't restart by itself: {error}; start it again to repair the storage");
+    errln!("error: can't restart by itself: {error}; start it again to repair the storage");
 }
 
 /// The running program. Its path gives the process its name, but an upgrade of the package may have replaced that file.

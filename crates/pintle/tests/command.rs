@@ -135,3 +135,30 @@ fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
     assert_eq!(without_server(&rewritten), without_server(&written));
     drop(again);
 }
+
+/// Exit status of a command whose two outputs go to a pipe without a reader.
+fn status_without_reader(words: &[&str]) -> Option<i32> {
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    pintle(words).stdout(writer.try_clone().unwrap()).stderr(writer).status().unwrap().code()
+}
+
+#[test]
+fn closed_outputs_do_not_change_the_exit_status() {
+    let directory = TempDir::new().unwrap();
+    let data_dir = directory.path().to_str().unwrap();
+    let _dev = start_dev(data_dir);
+    let kubeconfig = format!("--kubeconfig={data_dir}/kubeconfig");
+
+    for (words, expected) in [
+        (&["--help"][..], 0),
+        (&["completion", "bash"], 0),
+        (&["ctl", "version"], 0),
+        (&["top", "--sort=denied", &kubeconfig], 0),
+        (&["trace", "get", "namespaces", &kubeconfig], 0),
+        (&["--no-such-flag"], 1),
+        (&["apiserver"], 1),
+    ] {
+        assert_eq!(status_without_reader(words), Some(expected), "{words:?}");
+    }
+}

@@ -87,6 +87,20 @@ pub fn output(bytes: &[u8]) -> Result<bool, Failure> {
     }
 }
 
+/// Writes to standard error. A failed write is ignored: there is no other place to report it, and a lost remark must
+/// not stop a command in the middle of its work.
+pub fn print_to_stderr(text: &str) {
+    drop(std::io::stderr().write_all(text.as_bytes()));
+}
+
+/// Prints a line to standard error. `eprintln!` would panic if the reader has left, or if the disk is full.
+#[macro_export]
+macro_rules! errln {
+    ($($argument:tt)+) => {
+        $crate::terminal::print_to_stderr(&(format!($($argument)+) + "\n"))
+    };
+}
+
 /// Progress bar on standard error, if that is a terminal. It is removed when dropped.
 pub fn progress_bar(template: &'static str, message: &'static str, total: u64) -> ProgressBar {
     let style = ProgressStyle::with_template(template).expect("templates are constants of the program");

@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 use console::style;
 use http::StatusCode;
 use pintle_archive::Timestamp;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
 use pintle_command::terminal::{self, columns, diff_line, printable, printable_json};
@@ -119,7 +120,7 @@ async fn print_object(
     let object =
         report.objects.first().ok_or_else(|| failed("the response of /debug/history has no object"))?;
 
-    eprintln!("The object at revision {}, {}:", report.revision, report.time);
+    errln!("The object at revision {}, {}:", report.revision, report.time);
     print_document(object.json.as_bytes(), args.output.unwrap_or(Format::Yaml))
 }
 

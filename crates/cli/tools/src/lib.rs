@@ -3,7 +3,11 @@
 //! `run`; `pintle` parses the command line, and calls it.
 //!
 //! It starts no server, and does not know their flags.
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+#![deny(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "they panic on a closed pipe: use `pintle_command::terminal`"
+)]
 
 pub mod apiservers;
 pub mod ctl;

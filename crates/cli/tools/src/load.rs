@@ -7,6 +7,7 @@ use http::header::{CONTENT_TYPE, WARNING};
 use http::request::Builder;
 use http::{HeaderValue, Request, Response, StatusCode};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use pintle_command::errln;
 use pintle_command::terminal::printable;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Value};
@@ -127,7 +128,7 @@ impl<'a> Round<'a> {
             match self.apply(&manifest.object).await {
                 Ok(warnings) => {
                     for warning in warnings {
-                        self.progress.suspend(|| eprintln!("warning: {}", message(manifest, &warning)));
+                        self.progress.suspend(|| errln!("warning: {}", message(manifest, &warning)));
                     }
                     self.progress.inc(1);
                 }

@@ -26,6 +26,7 @@ use credentials::Credentials;
 use data_dir::DataDir;
 use pintle_apiserver::ShutdownSignals;
 use pintle_command::clock;
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{self, Renewal};
 use pintle_command::runtime;
@@ -194,7 +195,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
 fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> {
     let directory = &prepared.directory;
     if directory.cluster().exists() {
-        eprintln!(
+        errln!(
             "note: {} contains the objects of a cluster of processes; use --nodes to start it",
             directory.cluster().display()
         );

@@ -4,6 +4,7 @@ use super::args::ConnectionArgs;
 use super::prompt;
 use super::request_error::RequestError;
 use futures_util::future::join_all;
+use pintle_command::errln;
 use pintle_command::etcd::{self, EtcdServers};
 use pintle_command::failure::{Failure, failed};
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
@@ -74,10 +75,7 @@ impl Targets {
         let mut voters = Vec::new();
         for member in &self.unstarted {
             if member.is_learner {
-                eprintln!(
-                    "warning: the learner {:x} has published no client URLs, and was skipped",
-                    member.id
-                );
+                errln!("warning: the learner {:x} has published no client URLs, and was skipped", member.id);
             } else {
                 voters.push(format!("{:x}", member.id));
             }
@@ -341,7 +339,7 @@ impl Connection {
                 "{problem}\nhelp: `pintle ctl endpoint status --cluster` shows which members are down"
             ))),
             WithoutQuorum::UseLocalList => {
-                eprintln!("warning: {problem}, which may be outdated");
+                errln!("warning: {problem}, which may be outdated");
                 Ok(listed)
             }
         }

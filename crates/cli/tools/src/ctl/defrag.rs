@@ -6,6 +6,7 @@ use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
 use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
 use super::request_error::RequestError;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::etcd_api::PURGE_LOG;
 use pintle_storage::dial::Endpoint;
@@ -34,7 +35,7 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
             Ok(()) => outln!("Finished defragmenting etcd member[{address}]. took {took}"),
             Err(error) => {
                 failures += 1;
-                eprintln!("Failed to defragment etcd member[{address}]. took {took}. ({error})");
+                errln!("Failed to defragment etcd member[{address}]. took {took}. ({error})");
             }
         }
     }

@@ -5,6 +5,7 @@ use super::args::MembersArgs;
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::print::{Fields, Format, Header, Table, bytes, json, outln};
 use super::request_error::RequestError;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
 use pintle_storage::dial::Endpoint;
@@ -72,7 +73,7 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
             Ok(status) => statuses.push(status),
             Err(error) => {
                 missing += 1;
-                eprintln!("Failed to get the status of endpoint {address} ({error})");
+                errln!("Failed to get the status of endpoint {address} ({error})");
             }
         }
     }
@@ -274,7 +275,7 @@ fn print_health(health: &Health) {
     if health.health {
         outln!("{endpoint} is healthy: successfully committed proposal: took = {took}");
     } else {
-        eprintln!("{endpoint} is unhealthy: failed to commit proposal: {error}");
+        errln!("{endpoint} is unhealthy: failed to commit proposal: {error}");
     }
 }
 

@@ -5,6 +5,7 @@ use super::interrupt;
 use super::print::{Fields, Format, json, outln};
 use super::progress;
 use super::snapshot::{part_path, unwritable};
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::create_private;
 use pintle_raftstore::backup::{self, Exported};
@@ -36,7 +37,7 @@ pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failu
     });
     let Exported { revision, keys, leases, auth } = exported.inspect_err(|_| remove())?;
     if auth.tenants > 0 {
-        eprintln!(
+        errln!(
             "warning: etcd has no tenants, so their limits are lost; their users, roles and keys are kept"
         );
     }

@@ -5,6 +5,7 @@ use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::status_of;
 use super::print::{Fields, Format, Header, Table, json};
 use super::request_error::RequestError;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{HashKvRequest, HashKvResponse};
@@ -43,7 +44,7 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
             Ok(hash) => hashes.push((address.to_string(), hash)),
             Err(error) => {
                 missing += 1;
-                eprintln!("Failed to get the hash of endpoint {address} ({error})");
+                errln!("Failed to get the hash of endpoint {address} ({error})");
             }
         }
     }

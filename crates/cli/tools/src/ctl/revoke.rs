@@ -3,6 +3,7 @@
 use super::print::outln;
 use clap::Args;
 use pintle_command::clock;
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{self, CertificateSource, Revocation, RevocationSummary, Revoked};
 use pintle_command::terminal::printable;
@@ -108,7 +109,7 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateSource>, Failure> {
         let has_other_credential =
             ["token", "tokenFile", "exec"].iter().any(|field| !entry["user"][*field].is_empty());
         if has_other_credential {
-            eprintln!(
+            errln!(
                 "warning: the user {user:?} of {} has a token or a plugin, which stays valid",
                 path.display()
             );

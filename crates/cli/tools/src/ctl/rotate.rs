@@ -7,6 +7,7 @@ use super::cluster::Cluster;
 use super::print::outln;
 use super::snapshot;
 use pintle_command::clock;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::make_directory;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -84,7 +85,7 @@ fn take_out_of_rotation(directory: &Path, name: &str, revision: i64) -> Result<(
     let new_name = format!("{AHEAD_PREFIX}{name}");
     fs::rename(&path, directory.join(&new_name)).map_err(|error| Failure::file(&path, &error, HELP))?;
 
-    eprintln!(
+    errln!(
         "warning: {name} has a higher revision than the cluster ({revision}); it is now {new_name}, and is never \
          deleted\nhelp: if the cluster has lost its data, restore it; otherwise delete it"
     );

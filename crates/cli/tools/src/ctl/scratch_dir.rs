@@ -1,5 +1,6 @@
 //! Temporary directory that only its owner can access. It is removed when the command ends, also by a signal.
 
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -50,7 +51,7 @@ impl ScratchDir {
                 _ => return,
             }
         }
-        eprintln!("warning: can't remove {}, which contains copies of stored objects", self.0.display());
+        errln!("warning: can't remove {}, which contains copies of stored objects", self.0.display());
     }
 }
 

@@ -6,6 +6,7 @@ use super::cluster::{Cluster, Connection};
 use super::print::{Fields, Format, Table, bytes, json, outln};
 use super::progress::{self, Progress};
 use futures_util::StreamExt;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::initial_cluster::initial_members;
 use pintle_command::pki::create_private;
@@ -37,7 +38,7 @@ pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> 
     };
 
     save_from(cluster.connect_any().await?, file).await?;
-    eprintln!(
+    errln!(
         "warning: the backup may lack acknowledged writes, because no member served a linearizable read\n{errors}"
     );
     Ok(())
@@ -74,7 +75,7 @@ async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(),
     let path = part.to_owned();
     let verified = tokio::task::spawn_blocking(move || {
         if let Err(error) = rustix::process::nice(VERIFY_NICENESS) {
-            eprintln!("warning: can't lower the priority; verifying at the normal one: {error}");
+            errln!("warning: can't lower the priority; verifying at the normal one: {error}");
         }
         backup::status(&path, &mut |stage, done, total| progress.show_stage(stage, done, total))
     });
@@ -232,14 +233,14 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
     ]);
     table.print(format);
     if status.auth != AuthSummary::default() {
-        eprintln!("note: the backup has {}", status.auth);
+        errln!("note: the backup has {}", status.auth);
     }
     Ok(())
 }
 
 /// No error, because the file in the data directory of a member that no longer runs has none.
 fn warn_of_missing_hash(file: &Path) {
-    eprintln!(
+    errln!(
         "warning: {} has no hash, so damage may go unnoticed; it was copied from a data directory, or is cut off",
         file.display()
     );
@@ -300,15 +301,15 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
     }
 
     if args.discard_auth {
-        eprintln!(
+        errln!(
             "warning: users and roles were not restored; every client that can connect may read and write all keys"
         );
     } else if restored.auth != AuthSummary::default() {
-        eprintln!("note: restored with {}", restored.auth);
+        errln!("note: restored with {}", restored.auth);
     } else {
         // The backup may be older than the first user.
         let note = "The backup has no users, so authentication is disabled";
-        if format == Format::Json { eprintln!("{note}") } else { outln!("{note}") }
+        if format == Format::Json { errln!("{note}") } else { outln!("{note}") }
     }
 
     if format == Format::Json {

@@ -7,7 +7,9 @@ use crate::archive_key::ArchiveKeyArgs;
 use clap::{Args, Subcommand};
 use http::{Method, Request, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use pintle_command::errln;
 use pintle_command::failure::Failure;
+use pintle_command::terminal::print_to_stderr;
 use pintle_command::terminal::progress_bar;
 use pintle_command::{runtime, terminal};
 use pintle_encryption::{Inventory, InventoryPage, ScanAction, ValueState};
@@ -114,15 +116,15 @@ async fn run_command(args: &EncryptionArgs) -> Result<(), Failure> {
     let inventory = client.scan(ScanAction::Count).await?;
     terminal::print(&report::status(client.config_hash(), &inventory))?;
     for warning in &inventory.warnings {
-        eprintln!("warning: {warning}");
+        errln!("warning: {warning}");
     }
 
     match &args.archive {
         Some(url) => {
             let reader = args.archive_key.reader(url).await?;
-            eprint!("{}", report::archive_warnings(reader.encryption_keys(), &inventory));
+            print_to_stderr(&report::archive_warnings(reader.encryption_keys(), &inventory));
         }
-        None if is_rewrite => eprintln!(
+        None if is_rewrite => errln!(
             "note: backups and archives still need the old keys; --archive shows which, before you remove one"
         ),
         None => {}

@@ -3,6 +3,7 @@
 //! Upstream: yaml.YAMLOrJSONDecoder, resource.FlattenListVisitor
 
 use super::{Manifest, ManifestError};
+use pintle_command::errln;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
@@ -41,7 +42,7 @@ fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
 fn decode_utf8(name: &str, bytes: &[u8]) -> String {
     if let Err(error) = std::str::from_utf8(bytes) {
         let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-        eprintln!("warning: {name}:{line}: invalid bytes are replaced by U+FFFD; save the file as UTF-8");
+        errln!("warning: {name}:{line}: invalid bytes are replaced by U+FFFD; save the file as UTF-8");
     }
     String::from_utf8_lossy(bytes).into_owned()
 }
@@ -66,7 +67,7 @@ fn documents(name: &str, text: &str) -> Result<Vec<Manifest>, ManifestError> {
     let mut documents = json.documents;
     for yaml::Document { line, parsed } in yaml.valid {
         for duplicate in &parsed.duplicates {
-            eprintln!("warning: {name}: {duplicate}; the last value counts");
+            errln!("warning: {name}: {duplicate}; the last value counts");
         }
         documents.push(Manifest { location: format!("{name}:{line}"), object: parsed.value });
     }

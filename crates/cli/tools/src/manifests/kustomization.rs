@@ -3,6 +3,7 @@
 
 use super::sources::{read_bounded, read_each, read_file, read_path};
 use super::{Manifest, ManifestError, documents};
+use pintle_command::errln;
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
 use std::io::ErrorKind;
@@ -112,10 +113,10 @@ impl Kustomization {
         let paths = resource_paths(&self.file, &self.directory, &content)?;
 
         let name = self.file.display();
-        eprintln!("warning: {name}: neither kubectl nor kustomize is installed; loading only its resources");
+        errln!("warning: {name}: neither kubectl nor kustomize is installed; loading only its resources");
         let ignored = ignored_fields(&content);
         if !ignored.is_empty() {
-            eprintln!("warning: {name}: ignoring {}", ignored.join(", "));
+            errln!("warning: {name}: ignoring {}", ignored.join(", "));
         }
 
         read_each(paths, |path| read_path(&path, depth + 1))

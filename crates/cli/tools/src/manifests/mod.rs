@@ -14,6 +14,7 @@ mod sources;
 pub(crate) use error::ManifestError;
 
 use bytes::Bytes;
+use pintle_command::errln;
 use pintle_command::terminal::printable_json;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Value};
@@ -92,7 +93,7 @@ pub(crate) fn read_for_create(arguments: &[PathBuf]) -> Result<Vec<Manifest>, Ma
         if manifests.is_empty() {
             return Err(empty);
         }
-        eprintln!("warning: {empty}");
+        errln!("warning: {empty}");
     }
 
     manifests.sort_by_key(Manifest::phase);

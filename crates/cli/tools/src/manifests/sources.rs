@@ -3,6 +3,7 @@
 //! Upstream: resource.Builder.FilenameParam
 
 use super::{Manifest, ManifestError, documents, download, kustomization};
+use pintle_command::errln;
 use pintle_command::glob;
 use std::fs::{DirEntry, File};
 use std::io::{self, IsTerminal, Read};
@@ -102,7 +103,7 @@ fn may_have_manifests(entry: &DirEntry) -> bool {
 
 fn read_standard_input() -> Result<Vec<Manifest>, ManifestError> {
     if io::stdin().is_terminal() {
-        eprintln!("reading manifests from standard input; Ctrl-D ends it");
+        errln!("reading manifests from standard input; Ctrl-D ends it");
     }
 
     let name = name(Path::new(STANDARD_INPUT));

@@ -18,6 +18,7 @@ use args::{Choice, Output, name};
 use cluster::{Cluster, Reading};
 use http::StatusCode;
 use indicatif::ProgressBar;
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::runtime;
 use pintle_command::terminal::{self, printable, printable_json};
@@ -115,10 +116,10 @@ fn print_table(reading: &Reading, choice: &Choice) -> Result<(), Failure> {
 
     let column = choice.sort_column();
     if column.counts_failures() && matches!(&rows, Rows::Clients(clients) if clients.is_empty()) {
-        eprintln!("No request was {} in the last {}.", name(&column), name(&choice.window));
+        errln!("No request was {} in the last {}.", name(&column), name(&choice.window));
     }
     for warning in reading.warnings(choice.view) {
-        eprintln!("warning: {}", printable(&warning));
+        errln!("warning: {}", printable(&warning));
     }
     Ok(())
 }

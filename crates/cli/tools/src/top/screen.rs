@@ -1,6 +1,7 @@
 //! The terminal while the live table has it. Its settings are restored however the command ends.
 
 use console::{Key, Term, truncate_str};
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcsetattr};
 use std::io::{self, IsTerminal, stdin};
@@ -91,7 +92,7 @@ impl Drop for Screen {
         // After a signal, the thread still waits for a key in raw mode.
         let restored = tcsetattr(stdin(), OptionalActions::Now, &self.original).map_err(io::Error::from);
         if let Err(error) = left.and(restored) {
-            eprintln!("warning: can't restore the terminal: {error}");
+            errln!("warning: can't restore the terminal: {error}");
         }
     }
 }

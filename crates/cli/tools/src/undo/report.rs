@@ -2,6 +2,7 @@
 
 use super::step::{Action, Progress, Step};
 use super::{UndoArgs, Work};
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{self, columns, printable, printable_json};
 use pintle_meta::Object;
@@ -62,7 +63,7 @@ pub(super) fn print(work: Work, args: &UndoArgs, is_applied: bool) -> Result<(),
     match work.objection {
         Some(objection) if args.apply || work.steps.is_empty() => Err(objection),
         Some(objection) => {
-            eprintln!("warning: {objection}");
+            errln!("warning: {objection}");
             Ok(())
         }
         None if is_applied && wrong > 0 => Err(Failure::with_help(

@@ -20,6 +20,7 @@ use super::{DevArgs, Prepared, archive, reachable};
 use crate::server;
 use commands::StorageCredentials;
 use pintle_command::clock;
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::pki::Renewal;
 use pintle_command::runtime;
@@ -117,7 +118,7 @@ impl Setup<'_> {
         };
 
         wait_for_previous_processes(&self.home, &self.plan, self.args.port).await?;
-        eprintln!("starting the storage members");
+        errln!("starting the storage members");
         processes.storage.start(members, 0, &sender);
         terminal.until_all_serve(0..first_apiserver).await?;
         second_storage::move_objects(&self.plan, &self.storage).await?;
@@ -129,7 +130,7 @@ impl Setup<'_> {
             processes.archiver.supervisors.spawn(archive::run(archive, storage, stop));
         }
 
-        eprintln!("starting the API servers");
+        errln!("starting the API servers");
         processes.apiservers.start(apiservers, first_apiserver, &sender);
         terminal.until_all_serve(first_apiserver..count).await?;
 
@@ -193,7 +194,7 @@ struct Processes {
 impl Processes {
     /// Stops the API servers, then the storage members. A signal kills all at once.
     async fn stop(&mut self, signals: &mut Signals) {
-        eprintln!("stopping the API servers, then the storage members; another signal kills all processes");
+        errln!("stopping the API servers, then the storage members; another signal kills all processes");
         let in_order = async {
             // Open requests of API servers need the storage.
             self.apiservers.stop().await;
@@ -251,11 +252,11 @@ impl Terminal {
             let Some((index, event)) = self.events.recv().await else { return Ok(()) };
             match event {
                 // Printed to standard error, because the first line of standard output must be the export command.
-                event if !waiting.contains(&index) => eprintln!("{}", self.line(index, event)),
+                event if !waiting.contains(&index) => errln!("{}", self.line(index, event)),
                 Event::Started(pid) => self.table.rows[index].pid = pid,
                 Event::Ready(after) => {
                     waiting.retain(|waiting| *waiting != index);
-                    eprintln!("  {} is ready after {}", self.table.rows[index].name, seconds(after));
+                    errln!("  {} is ready after {}", self.table.rows[index].name, seconds(after));
                 }
                 Event::Ended { how, .. } => {
                     let name = &self.table.rows[index].name;
@@ -322,7 +323,7 @@ async fn wait_for_previous_processes(home: &Path, plan: &Plan, port: u16) -> Res
         }
 
         if !is_reported {
-            eprintln!("waiting for the processes of the previous start to end");
+            errln!("waiting for the processes of the previous start to end");
             is_reported = true;
         }
         sleep(POLL_INTERVAL).await;

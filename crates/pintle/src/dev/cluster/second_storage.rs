@@ -3,6 +3,7 @@
 use super::commands::{STORAGE_PREFIX, StorageCredentials, endpoints};
 use super::plan::Plan;
 use pintle_catalog::storage_keys::OverriddenResource;
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_tools::ctl::Transfer;
 
@@ -46,7 +47,7 @@ pub(super) async fn move_objects(plan: &Plan, credentials: &StorageCredentials) 
         ))
     };
     if transfer.count().await.map_err(failed)? > 0 {
-        eprintln!("moving Events and Leases to the second storage cluster");
+        errln!("moving Events and Leases to the second storage cluster");
         transfer.run().await.map_err(failed)?;
     }
     Ok(())

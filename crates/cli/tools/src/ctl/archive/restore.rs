@@ -7,6 +7,7 @@ use crate::ctl::interrupt;
 use crate::ctl::progress::{self, Progress};
 use crate::ctl::scratch_dir::ScratchDir;
 use pintle_archive::{Moment, Reader, Selection, Span, Target, Timestamp};
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::progress_bar;
 use pintle_raftstore::backup::{self, BackupBuilder, RestoreOptions, Restored};
@@ -98,7 +99,7 @@ fn check_choice(reader: &Reader, moment: &Moment, args: &FromArchiveArgs) -> Res
 
     if args.to_time.is_some() {
         for jump in own.iter().flat_map(|span| &span.clock_jumps) {
-            eprintln!("warning: {jump}; if the clock was wrong at the requested time, so is this state");
+            errln!("warning: {jump}; if the clock was wrong at the requested time, so is this state");
         }
     }
     if args.target() != Target::Latest {
@@ -114,12 +115,12 @@ fn check_choice(reader: &Reader, moment: &Moment, args: &FromArchiveArgs) -> Res
             );
             return Err(Failure::with_help(problem, "choose one with --timeline"));
         }
-        eprintln!("warning: this is the newest of several timelines; --timeline chooses another one:{spans}");
+        errln!("warning: this is the newest of several timelines; --timeline chooses another one:{spans}");
     }
 
     if let Some(span) = own.last() {
         let age = Timestamp::now().since(span.end()).as_secs();
-        eprintln!(
+        errln!(
             "note: the timeline ends at {}, {age} s ago; if storage ran longer, those changes are lost",
             span.end()
         );
@@ -144,7 +145,7 @@ async fn users(reader: &Reader, moment: &Moment) -> Result<AuthState, Failure> {
             && let Some(role) = state.roles.iter_mut().find(|role| role.name == *name)
         {
             role.key_permission.clear();
-            eprintln!(
+            errln!(
                 "warning: the tenant {name} was added after that moment, and has no access. If any keys below /{name}/ \
                  are its own, run `pintle ctl role grant-permission {name} readwrite /{name}/ --prefix`"
             );
@@ -155,7 +156,7 @@ async fn users(reader: &Reader, moment: &Moment) -> Result<AuthState, Failure> {
 
     let mut users = state.users.iter();
     if users.any(|user| user.password.is_empty() && !user.options.unwrap_or_default().no_password) {
-        eprintln!(
+        errln!(
             "warning: an archive of etcd has no passwords; set them with `pintle ctl user passwd`, using a \
              certificate with the common name root"
         );
@@ -189,7 +190,7 @@ async fn write_backup(
     bar.finish_and_clear();
 
     for damage in skipped {
-        eprintln!("warning: {damage}; an earlier snapshot was used, with the same result");
+        errln!("warning: {damage}; an earlier snapshot was used, with the same result");
     }
 
     let mut progress = Progress::new();

@@ -8,6 +8,7 @@ mod table;
 pub(super) use key_value::{KeyValueBody, SimpleFormat, quoted};
 pub(super) use table::Table;
 
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::terminal::output;
 use pintle_wire::etcdserverpb::ResponseHeader;
@@ -90,7 +91,7 @@ pub(super) fn is_zero(number: &i64) -> bool {
 pub(super) fn json(what: &impl Serialize) {
     match serde_json::to_string(what) {
         Ok(text) => print(&format!("{text}\n")),
-        Err(error) => eprintln!("error: can't serialize the response as JSON: {error}"),
+        Err(error) => errln!("error: can't serialize the response as JSON: {error}"),
     }
 }
 

@@ -6,6 +6,7 @@ use crate::ctl::auth::call;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
 use crate::ctl::print::outln;
 use pintle_command::clock;
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::{self, Authority, CertificateSpec};
 use pintle_meta::quantity::Quantity;
@@ -66,12 +67,10 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
 
     create(&mut connection, &rights, args).await?;
     if access(&connect(cluster).await?.1, name) != Access::Prefix {
-        eprintln!(
-            "warning: {name} has permissions besides /{name}/; see `pintle ctl user get {name} --detail`"
-        );
+        errln!("warning: {name} has permissions besides /{name}/; see `pintle ctl user get {name} --detail`");
     }
     for other in rights.users_with_access(name).filter(|other| other != name) {
-        eprintln!(
+        errln!(
             "warning: the user {other} has access below /{name}/; see `pintle ctl user get {other} --detail`"
         );
     }
@@ -80,7 +79,7 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     let issue = |authority: Authority| authority.issued(&format!("tenant-{name}"), &spec, clock::now());
     let files = authority.map(issue).transpose()?;
 
-    eprintln!("Tenant {name} is ready. Start its API server with these flags:");
+    errln!("Tenant {name} is ready. Start its API server with these flags:");
     let urls: Vec<String> = members.into_iter().flat_map(|member| member.client_ur_ls).collect();
     outln!("--etcd-servers={}", if urls.is_empty() { &flags.endpoints } else { &urls }.join(","));
     outln!("--etcd-prefix=/{name}\n--etcd-compaction-interval=0");

@@ -12,6 +12,7 @@ use crate::ctl::print::outln;
 use crate::ctl::prompt;
 use bytes::Bytes;
 use pintle_archive::{Moment, Reader, Record, Selection, Target, Timestamp};
+use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::progress_bar;
 use pintle_storage::etcd::messages::txn_request;
@@ -71,7 +72,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
 
     let reader = args.key.reader(&args.from).await?;
     if reader.spans().iter().all(|span| span.cluster != current.header.unwrap_or_default().cluster_id) {
-        eprintln!("warning: this is the archive of another storage cluster");
+        errln!("warning: this is the archive of another storage cluster");
     }
     let target = args.to_time.map_or(Target::Revision(args.to_revision.unwrap_or_default()), Target::Time);
     let moment = reader.locate(target, args.timeline).await.map_err(failed)?;
@@ -113,7 +114,7 @@ async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, F
 
     let selection = Selection::Directories(&is_own, &BTreeSet::new());
     for damage in reader.state(moment, selection, &mut add, &mut show).await.map_err(failed)? {
-        eprintln!("warning: {damage}; an earlier snapshot was used, with the same result");
+        errln!("warning: {damage}; an earlier snapshot was used, with the same result");
     }
     if records.is_empty() {
         return Err(failed(format!("{name} had no keys at {moment}\nhelp: check the time and the archive")));
