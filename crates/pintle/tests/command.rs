@@ -162,3 +162,42 @@ fn closed_outputs_do_not_change_the_exit_status() {
         assert_eq!(status_without_reader(words), Some(expected), "{words:?}");
     }
 }
+
+#[test]
+fn commands_that_connect_without_tls_give_the_same_advice() {
+    const ADVICE: &str = "if the member uses TLS, use an https:// endpoint and --cacert; if it requires client \
+                          certificates, also --cert and --key";
+
+    // Any server with TLS will do, because no command gets past the handshake.
+    let directory = TempDir::new().unwrap();
+    let _dev = start_dev(directory.path().to_str().unwrap());
+    let kubeconfig = std::fs::read_to_string(directory.path().join("kubeconfig")).unwrap();
+    let (_, rest) = kubeconfig.split_once("https://").unwrap();
+    let address = rest.split(['"', '\n']).next().unwrap();
+
+    for line in [
+        "alarm list",
+        "archive run copy --archive-key-file=pki/archive.key --dial-timeout=300ms --command-timeout=300ms",
+        "auth status",
+        "defrag",
+        "endpoint hashkv",
+        "endpoint health",
+        "endpoint health --cluster",
+        "endpoint status",
+        "get key",
+        "get key --user=name:password",
+        "lease list",
+        "member list",
+        &format!("move-resources /events --to={address} --dial-timeout=300ms --command-timeout=300ms"),
+        "snapshot rotate backups --keep=1",
+        "snapshot save backup.db",
+        "tenant list",
+        "watch key",
+    ] {
+        let mut command = pintle(&["ctl", "--endpoints", address]);
+        let output = command.args(line.split(' ')).current_dir(&directory).output().unwrap();
+
+        assert_eq!(output.status.code(), Some(1), "{line}");
+        assert!(text(&output.stderr).contains(ADVICE), "{line}: {}", text(&output.stderr));
+    }
+}

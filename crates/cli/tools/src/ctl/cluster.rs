@@ -2,7 +2,7 @@
 
 use super::args::ConnectionArgs;
 use super::prompt;
-use super::request_error::RequestError;
+use super::request_error::{RequestError, with_advice};
 use futures_util::future::join_all;
 use pintle_command::errln;
 use pintle_command::etcd::{self, EtcdServers};
@@ -181,6 +181,7 @@ impl Cluster {
 
     /// Connects to the first endpoint that accepts a connection.
     pub(super) async fn connect_any(&self) -> Result<Connection, Failure> {
+        let mut lines = Vec::new();
         let mut errors = Vec::new();
         for address in &self.addresses {
             match self.connect(address).await {
@@ -191,12 +192,15 @@ impl Cluster {
                         "check --user and --password",
                     ));
                 }
-                Err(error) => errors.push(format!("can't reach {address}: {error}")),
+                Err(error) => {
+                    lines.push(format!("can't reach {address}: {error}"));
+                    errors.push(error);
+                }
             }
         }
 
-        let errors = errors.join("\n");
-        Err(Failure::with_help(errors, "check --endpoints (client URLs of members) and --cacert (CA bundle)"))
+        lines.push("help: check --endpoints (client URLs of members)".to_owned());
+        Err(failed(with_advice(&lines.join("\n"), &errors)))
     }
 
     /// Connects to a current member, or to any if none has a quorum.
@@ -213,20 +217,25 @@ impl Cluster {
     /// decides: a member that has lost its disk may have founded an empty cluster, whose reads are linearizable.
     ///
     /// # Errors
-    /// One line for each endpoint.
+    /// One line for each endpoint, and the advice.
     pub(super) async fn connect_current(&self) -> Result<(Connection, i64), String> {
         let outcomes = join_all(self.addresses.iter().map(|address| self.connect_and_read(address))).await;
 
         let mut current = Vec::new();
+        let mut lines = Vec::new();
         let mut errors = Vec::new();
         for (address, outcome) in self.addresses.iter().zip(outcomes) {
             match outcome {
                 Ok(member) => current.push(member),
-                Err(error) => errors.push(format!("{address}: {error}")),
+                Err(error) => {
+                    lines.push(format!("{address}: {error}"));
+                    errors.push(error);
+                }
             }
         }
 
-        current.into_iter().min_by_key(|(_, revision)| Reverse(*revision)).ok_or_else(|| errors.join("\n"))
+        let newest = current.into_iter().min_by_key(|(_, revision)| Reverse(*revision));
+        newest.ok_or_else(|| with_advice(&lines.join("\n"), &errors))
     }
 
     /// Connects to one endpoint, and returns the revision of a linearizable read.

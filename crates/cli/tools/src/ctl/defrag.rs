@@ -5,7 +5,7 @@ use super::args::{CompactionArgs, DefragArgs};
 use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
 use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
-use super::request_error::RequestError;
+use super::request_error::{RequestError, with_advice};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::etcd_api::PURGE_LOG;
@@ -26,7 +26,7 @@ const PHYSICAL_MAX: Duration = Duration::from_secs(600);
 pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Failure> {
     let targets = cluster.targets(args.all.cluster, WithoutQuorum::Fail).await?;
 
-    let mut failures = 0;
+    let mut errors = Vec::new();
     for address in &targets.addresses {
         let started = Instant::now();
         let outcome = defragment(cluster, address, args.purge_log).await;
@@ -34,15 +34,15 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
         match outcome {
             Ok(()) => outln!("Finished defragmenting etcd member[{address}]. took {took}"),
             Err(error) => {
-                failures += 1;
                 errln!("Failed to defragment etcd member[{address}]. took {took}. ({error})");
+                errors.push(error);
             }
         }
     }
 
-    match failures {
+    match errors.len() {
         0 => targets.require_all_voters(),
-        count => Err(failed(format!("defragmentation failed on {count} members"))),
+        count => Err(failed(with_advice(&format!("defragmentation failed on {count} members"), &errors))),
     }
 }
 

@@ -4,7 +4,7 @@ use super::alarm;
 use super::args::MembersArgs;
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::print::{Fields, Format, Header, Table, bytes, json, outln};
-use super::request_error::RequestError;
+use super::request_error::{RequestError, with_advice};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
@@ -67,13 +67,13 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
     let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
 
     let mut statuses = Vec::new();
-    let mut missing = 0;
+    let mut errors = Vec::new();
     for address in &targets.addresses {
         match member_status(cluster, address).await {
             Ok(status) => statuses.push(status),
             Err(error) => {
-                missing += 1;
                 errln!("Failed to get the status of endpoint {address} ({error})");
+                errors.push(error);
             }
         }
     }
@@ -84,9 +84,9 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
         _ => table(&statuses, format).print(format),
     }
 
-    match missing {
+    match errors.len() {
         0 => targets.require_all_voters(),
-        missing => Err(failed(format!("{missing} members returned no status"))),
+        missing => Err(failed(with_advice(&format!("{missing} members returned no status"), &errors))),
     }
 }
 
@@ -229,6 +229,7 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
     let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
 
     let mut found = Vec::new();
+    let mut errors = Vec::new();
     for address in &targets.addresses {
         let started = Instant::now();
         let error = match cluster.connect(address).await {
@@ -241,6 +242,7 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
             took: took(started.elapsed()),
             error: error.as_ref().map(RequestError::to_string).unwrap_or_default(),
         });
+        errors.extend(error);
     }
 
     match format {
@@ -262,12 +264,11 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
         }
     }
 
-    match found.iter().filter(|health| !health.health).count() {
-        0 => targets.require_all_voters(),
-        _ => Err(failed(
-            "unhealthy cluster\nhelp: `pintle ctl endpoint status` shows details of the members that respond",
-        )),
+    if errors.is_empty() {
+        return targets.require_all_voters();
     }
+    let help = "`pintle ctl endpoint status` shows details of the members that respond";
+    Err(Failure::with_help(with_advice("unhealthy cluster", &errors), help))
 }
 
 fn print_health(health: &Health) {

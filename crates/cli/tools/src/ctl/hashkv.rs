@@ -4,7 +4,7 @@ use super::args::HashkvArgs;
 use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::status_of;
 use super::print::{Fields, Format, Header, Table, json};
-use super::request_error::RequestError;
+use super::request_error::{RequestError, with_advice};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_storage::dial::Endpoint;
@@ -38,13 +38,13 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
     let revision = revisions.iter().map(|(_, revision)| *revision).min().unwrap_or(args.rev);
 
     let mut hashes = Vec::new();
-    let mut missing = 0;
+    let mut errors = Vec::new();
     for address in addresses {
         match hash_of(cluster, address, revision).await {
             Ok(hash) => hashes.push((address.to_string(), hash)),
             Err(error) => {
-                missing += 1;
                 errln!("Failed to get the hash of endpoint {address} ({error})");
+                errors.push(error);
             }
         }
     }
@@ -76,8 +76,9 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
              correct, then stop the other, empty its data directory, and start it again"
         )));
     }
-    if missing > 0 {
-        return Err(failed(format!("{missing} members returned no hash")));
+    if !errors.is_empty() {
+        let problem = format!("{} members returned no hash", errors.len());
+        return Err(failed(with_advice(&problem, &errors)));
     }
     if !is_compared {
         return Err(failed(

@@ -2,9 +2,15 @@
 
 use pintle_raftstore::node::NodeError;
 use pintle_storage::dial::error_chain;
+use std::collections::BTreeSet;
 use std::error::Error as _;
 use std::time::Duration;
 use tonic::Status;
+
+/// Advice after any failed connection. A client without TLS sees only a closed connection or an invalid HTTP/2 frame, so
+/// the error does not tell whether TLS is the cause.
+pub(super) const TLS_HELP: &str = "if the member uses TLS, use an https:// endpoint and --cacert; if it requires client \
+                                   certificates, also --cert and --key";
 
 /// Error of a request to one member.
 #[derive(Debug, thiserror::Error)]
@@ -33,10 +39,7 @@ impl RequestError {
     /// What the user can do about it.
     pub(super) fn help(&self) -> Option<&'static str> {
         match self {
-            RequestError::Connection(_) => Some(
-                "if the member uses TLS, use an https:// endpoint and --cacert; if it requires client \
-                 certificates, also --cert and --key",
-            ),
+            RequestError::Connection(_) => Some(TLS_HELP),
             RequestError::Membership(error) => membership_help(error),
             RequestError::Denied => {
                 Some("`pintle ctl user get NAME --detail` shows the permissions of a user")
@@ -66,6 +69,17 @@ impl From<Status> for RequestError {
             None => RequestError::Response(status.message().to_owned()),
         }
     }
+}
+
+/// Adds the advice for the errors of several members to `problem`. The same advice is given only once.
+pub(super) fn with_advice(problem: &str, errors: &[RequestError]) -> String {
+    let advice: BTreeSet<&str> = errors.iter().filter_map(RequestError::help).collect();
+
+    let mut text = problem.to_owned();
+    for help in advice {
+        text.push_str(&format!("\nhelp: {help}"));
+    }
+    text
 }
 
 fn membership_help(error: &NodeError) -> Option<&'static str> {

@@ -46,7 +46,8 @@ const REFUSALS_AT_START_MAX: u32 = 3;
 /// The same for an archiver that has worked, counted since its last segment. Its bucket may be restarting, or its
 /// credentials be renewed.
 const REFUSALS_MAX: u32 = 12;
-const STORAGE_HELP: &str = "check the scheme and port of --endpoints, and --cacert, --cert and --key";
+const STORAGE_HELP: &str = "check the scheme and port of --endpoints; if the member uses TLS, use an https:// endpoint \
+                            and --cacert; if it requires client certificates, also --cert and --key";
 
 /// Settings of an archiver.
 #[derive(Clone, Copy, Debug)]
