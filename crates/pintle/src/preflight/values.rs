@@ -76,7 +76,9 @@ pub(super) fn check(
         }
         Err(error) => {
             let help = if snapshots.is_empty() {
-                "run this command where the API server runs, or pass a snapshot with --snapshot"
+                "run this command where the API server runs, or pass a snapshot with --snapshot; if the member uses \
+                 TLS, use an https:// endpoint and --etcd-cafile; if it requires client certificates, also \
+                 --etcd-certfile and --etcd-keyfile"
             } else {
                 "save a snapshot with `pintle ctl snapshot save` or `etcdctl snapshot save`"
             };

@@ -7,11 +7,9 @@ use crate::archive_key::ArchiveKeyArgs;
 use clap::{Args, Subcommand};
 use http::{Method, Request, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use pintle_command::errln;
 use pintle_command::failure::Failure;
-use pintle_command::terminal::print_to_stderr;
 use pintle_command::terminal::progress_bar;
-use pintle_command::{runtime, terminal};
+use pintle_command::{errln, runtime, terminal};
 use pintle_encryption::{Inventory, InventoryPage, ScanAction, ValueState};
 use std::time::Duration;
 use tokio::runtime::Builder;
@@ -122,7 +120,7 @@ async fn run_command(args: &EncryptionArgs) -> Result<(), Failure> {
     match &args.archive {
         Some(url) => {
             let reader = args.archive_key.reader(url).await?;
-            print_to_stderr(&report::archive_warnings(reader.encryption_keys(), &inventory));
+            terminal::print_to_stderr(&report::archive_warnings(reader.encryption_keys(), &inventory));
         }
         None if is_rewrite => errln!(
             "note: backups and archives still need the old keys; --archive shows which, before you remove one"
