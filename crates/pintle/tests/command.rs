@@ -201,3 +201,25 @@ fn commands_that_connect_without_tls_give_the_same_advice() {
         assert!(text(&output.stderr).contains(ADVICE), "{line}: {}", text(&output.stderr));
     }
 }
+
+#[test]
+fn top_warns_of_missing_servers_only_if_there_can_be_others() {
+    let warnings = |flags: &[&str]| {
+        let directory = TempDir::new().unwrap();
+        let data_dir = directory.path().to_str().unwrap();
+        let mut command = pintle(&["dev", "--port=0", "--data-dir", data_dir]);
+        command.args(flags);
+        let mut dev = Process::spawn(command, PathBuf::from("/dev/null"));
+        dev.line().unwrap();
+
+        let output = run(&["top", &format!("--kubeconfig={data_dir}/kubeconfig")]);
+        dev.terminate();
+        dev.wait();
+        assert!(output.status.success(), "{output:?}");
+        text(&output.stderr)
+    };
+
+    assert_eq!(warnings(&[]), "");
+    let of_cluster = warnings(&["--nodes=1"]);
+    assert!(of_cluster.contains("--apiservers: the Service kubernetes has no endpoints"), "{of_cluster}");
+}

@@ -85,7 +85,6 @@ async fn command_adds_up_the_servers_that_it_can_verify() {
     let table = settled(&config, "--sort denied --by user,verb,resource --limit 1").await;
     let row: Vec<&str> = table.stdout.lines().last().unwrap().split_whitespace().collect();
     assert_eq!(row[6..], ["1", "alice", "list", "pods"], "{table:?}");
-    assert!(table.stderr.contains("the Service kubernetes has no endpoints"), "{table:?}");
 
     let denied = json(&config, "--sort denied").await;
     assert_eq!(denied_of_alice(&denied), Some(1));

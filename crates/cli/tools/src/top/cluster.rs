@@ -113,7 +113,12 @@ impl Cluster {
         let of_peers = join_all(self.peers.iter_mut().map(|peer| peer.read(path)));
         let (of_entry, of_peers) = join(in_time(&self.entry, report(&self.entry, path)), of_peers).await;
         let mut reports: Vec<ClientsReport> = of_peers.into_iter().flatten().collect();
-        let mut missing: Vec<String> = self.discovery_warning.iter().cloned().collect();
+
+        let mut missing = Vec::new();
+        let is_standalone = of_entry.as_ref().is_ok_and(|report: &ClientsReport| report.standalone);
+        if !is_standalone {
+            missing.extend(self.discovery_warning.clone());
+        }
         match of_entry {
             Ok(report) => reports.push(report),
             Err(error) if reports.is_empty() => return Err(error),

@@ -52,6 +52,7 @@ async fn clients(server: &Server, window: Duration) -> ClientsReport {
     ClientsReport {
         server: server.advertised_address().to_string(),
         instance: format!("{}/{}", server.config.membership.hostname, server.network.address),
+        standalone: server.config.storage_in_process,
         seconds: covered.as_secs_f64(),
         accounts,
     }
