@@ -124,7 +124,9 @@ fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
     dev.terminate();
     let rest: String = std::iter::from_fn(|| dev.line()).collect();
     assert!(dev.wait().success(), "exit status after SIGTERM");
-    assert!(rest.contains("kubectl get namespaces"));
+    for example in ["kubectl get namespaces", "pintle trace", "pintle history", "pintle undelete"] {
+        assert!(rest.contains(example), "{rest}");
+    }
     drop(dev);
 
     // A restart uses the same certificates, and another port.

@@ -15,7 +15,7 @@ pub(super) const BUILD_NOTICE: &str = if cfg!(debug_assertions) {
 };
 
 /// Text with the address, example commands, and the location of the objects; `storage` is `None` if they are in memory.
-/// `details` are the lines about users, the web page and the audit log.
+/// `details` are the lines about Pintle's own commands, users, the web page and the audit log.
 pub(super) fn greeting(
     version: KubernetesVersion,
     address: SocketAddr,
@@ -46,9 +46,21 @@ Kubernetes {} is served at https://{address}. Paste the line above into another 
     )
 }
 
+/// Lines with commands that kubectl lacks. They use the ConfigMap of the examples before them.
+pub(super) const OWN_COMMANDS: &str = "\
+See each stage of a request, see who has changed what, and undo a deletion:
+
+  pintle trace get configmap hello
+  kubectl delete configmap hello
+  pintle history configmap/hello
+  pintle undelete configmap/hello --apply
+
+";
+
 /// Lines with the kubeconfig files of the users besides the administrator.
 pub(super) fn users(directory: &DataDir) -> String {
-    let mut text = "You are the administrator then. There are users with fewer rights, too:\n\n".to_owned();
+    let mut text =
+        "That kubeconfig makes you the administrator. There are users with fewer rights, too:\n\n".to_owned();
     for user in USERS {
         if let Some(role) = user.role {
             let path = quoted(&directory.kubeconfig(&user).display().to_string());

@@ -263,7 +263,8 @@ impl Prepared<'_> {
 
     /// Lines of the greeting about the users, the web page and the audit log.
     fn greeting_details(&self, audit_log: &Path) -> String {
-        let mut details = greeting::users(&self.directory);
+        let mut details = greeting::OWN_COMMANDS.to_owned();
+        details += &greeting::users(&self.directory);
         // The token of the page is in the generated token file.
         if !self.user_flags.has("token-auth-file") {
             details += &greeting::web_page(&self.directory);
