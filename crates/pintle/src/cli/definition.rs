@@ -2,6 +2,7 @@
 //! reference are made.
 
 use super::completion::{self, CompletionArgs};
+use super::short_help;
 use crate::dev::{self, DevArgs};
 use crate::envtest::{self, EnvtestArgs};
 use crate::flags::{self, FlagTable};
@@ -57,16 +58,13 @@ fn subcommands(flags: &FlagTable) -> [Command; 14] {
         subcommand::<EnvtestArgs>("envtest")
             .about("Create a directory for KUBEBUILDER_ASSETS, with which envtest runs Pintle, and print its path")
             .after_help(envtest::EXAMPLES),
-        flags::command(flags),
+        short_help::with_only(short_help::APISERVER, flags::command(flags)),
         subcommand::<PreflightArgs>("preflight")
             .about(
                 "List what differs after a move to Pintle, or as another Kubernetes version; changes nothing",
             )
             .after_help(preflight::EXAMPLES),
-        subcommand::<StorageArgs>("storage")
-            .about("Run a member of a storage cluster that serves the etcd API; takes etcd's flags")
-            .after_help(storage::EXAMPLES)
-            .after_long_help(format!("{}\n{}", storage::config::without_effect(), storage::EXAMPLES)),
+        short_help::with_only(short_help::STORAGE, storage_command()),
         subcommand::<CtlArgs>("ctl")
             .about(
                 "Administer a storage cluster, its keys and its files, with commands of etcdctl and etcdutl",
@@ -96,6 +94,13 @@ fn subcommands(flags: &FlagTable) -> [Command; 14] {
             .after_help(completion::EXAMPLES),
         Command::new("version").about("Print the version"),
     ]
+}
+
+fn storage_command() -> Command {
+    subcommand::<StorageArgs>("storage")
+        .about("Run a member of a storage cluster that serves the etcd API; takes etcd's flags")
+        .after_help(storage::EXAMPLES)
+        .after_long_help(format!("{}\n{}", storage::config::without_effect(), storage::EXAMPLES))
 }
 
 /// Its description is the doc comment of the type until `about` replaces it.

@@ -4,6 +4,7 @@ mod completion;
 mod definition;
 #[cfg(test)]
 mod reference;
+mod short_help;
 
 use crate::child;
 use crate::dev::DevArgs;

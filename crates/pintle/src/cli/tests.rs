@@ -99,6 +99,37 @@ fn all_commands() -> Vec<Command> {
     commands
 }
 
+#[test]
+fn short_help_fits_on_two_screens() {
+    const SCREEN_LINES: usize = 40;
+
+    for mut command in all_commands() {
+        let help = command.render_help().to_string();
+        let lines = help.lines().count();
+        assert!(lines <= 2 * SCREEN_LINES, "{lines} lines; set `hide_short_help` on rare flags:\n{help}");
+    }
+}
+
+#[test]
+fn short_help_of_the_servers_has_their_common_flags() {
+    for (command, common) in [("apiserver", short_help::APISERVER), ("storage", short_help::STORAGE)] {
+        let help = output(&format!("pintle {command} -h"));
+        for name in common {
+            assert!(help.contains(&format!("  --{name}")), "{command} lacks --{name}");
+        }
+    }
+}
+
+#[test]
+fn long_help_has_all_flags() {
+    for mut command in all_commands() {
+        let help = command.render_long_help().to_string();
+        for flag in command.get_arguments().filter(|flag| !flag.is_hide_set() && !flag.is_positional()) {
+            assert!(help.contains(&flag.to_string()), "{command} lacks {flag}");
+        }
+    }
+}
+
 /// The indented lines of the text after the flags.
 fn example_lines(command: &Command) -> Vec<String> {
     let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! clap command of `pintle apiserver`, with the flag groups of kube-apiserver.
 //!
-//! `-h` lists the implemented flags; `--help` also names those that are accepted without effect.
+//! `--help` describes the implemented flags, and names those that are accepted without effect.
 
 use super::support::{Support, support};
 use super::table::{Flag, FlagTable};
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn short_help_lists_implemented_flags_and_long_help_all_flags() {
+    fn only_long_help_names_flags_without_effect() {
         let mut command = command(&FlagTable::load());
         command.build();
         let short = command.render_help().to_string();

@@ -26,7 +26,7 @@ pub struct CtlArgs {
     #[arg(short, long, visible_short_alias = 'o', visible_alias = "output", global = true, value_enum, value_name = "FORMAT", default_value = "simple", help_heading = GLOBAL)]
     pub(super) write_out: Format,
     /// Print keys and values as hexadecimal bytes
-    #[arg(long, global = true, help_heading = GLOBAL)]
+    #[arg(long, global = true, help_heading = GLOBAL, hide_short_help = true)]
     pub(super) hex: bool,
     #[command(subcommand)]
     pub(super) command: CtlCommand,
@@ -53,13 +53,13 @@ pub(super) struct ConnectionArgs {
     #[arg(long, global = true, env = "ETCDCTL_USER", hide_env_values = true, value_name = "NAME[:PASSWORD]", help_heading = GLOBAL)]
     pub(super) user: Option<String>,
     /// Password of --user, whose name may then contain a colon
-    #[arg(long, global = true, env = "ETCDCTL_PASSWORD", hide_env_values = true, help_heading = GLOBAL)]
+    #[arg(long, global = true, env = "ETCDCTL_PASSWORD", hide_env_values = true, help_heading = GLOBAL, hide_short_help = true)]
     pub(super) password: Option<String>,
     /// Dial timeout for client connections
-    #[arg(long, global = true, value_name = "DURATION", default_value = "2s", value_parser = duration, help_heading = GLOBAL)]
+    #[arg(long, global = true, value_name = "DURATION", default_value = "2s", value_parser = duration, help_heading = GLOBAL, hide_short_help = true)]
     pub(super) dial_timeout: Duration,
     /// Timeout for short-running commands, excluding the dial timeout
-    #[arg(long, global = true, value_name = "DURATION", default_value = "5s", value_parser = duration, help_heading = GLOBAL)]
+    #[arg(long, global = true, value_name = "DURATION", default_value = "5s", value_parser = duration, help_heading = GLOBAL, hide_short_help = true)]
     pub(super) command_timeout: Duration,
 }
 
