@@ -31,6 +31,7 @@ mod server;
 mod shutdown;
 mod span_export;
 mod storage;
+mod suggestion;
 mod systemd;
 mod telemetry;
 mod umask;

@@ -37,6 +37,10 @@ fn invalid_flags_exit_with_status_1_and_an_error_on_standard_error() {
             &["apiserver", "--secure-port=https"],
             "error: invalid argument \"https\" for \"--secure-port\" flag: expected a whole number\n",
         ),
+        (
+            &["apiserver", "--etcd-server=a"],
+            "error: unknown flag: --etcd-server\nhelp: a similar flag exists: '--etcd-servers'\n",
+        ),
         (&["apiserver"], "error: no storage is configured: set --etcd-servers=URL,..."),
         (
             &["apiserver", "--etcd-servers=http://127.0.0.1:2379", "--embedded-storage=/data"],

@@ -14,9 +14,10 @@ use crate::options::kubernetes_version;
 use crate::preflight::PreflightArgs;
 use crate::storage::StorageArgs;
 use crate::storage::config::Configuration;
+use crate::suggestion;
 use crate::version;
-use clap::error::ErrorKind;
-use clap::{ArgMatches, FromArgMatches};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, ArgMatches, Command, FromArgMatches};
 use pintle_command::failure::Failure;
 use pintle_meta::KubernetesVersion;
 use pintle_raftstore::node::ETCD_VERSION;
@@ -90,7 +91,7 @@ pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<CliComma
 /// Parses the arguments without the flag of child processes.
 fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
     let flags = FlagTable::load();
-    let program = definition::command(&flags);
+    let mut program = definition::command(&flags);
 
     // These commands have the syntax of the programs that they replace, which clap does not know.
     let mut configuration = Configuration::default();
@@ -116,9 +117,12 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
         _ => {}
     }
 
-    match program.try_get_matches_from(words) {
+    match program.try_get_matches_from_mut(&words) {
         Ok(matches) => of_matches(&matches, &flags, configuration),
         Err(error) if is_no_error(error.kind()) => Ok(CliCommand::Print(error.render().to_string())),
+        Err(error) if error.kind() == ErrorKind::UnknownArgument => {
+            Err(unknown_argument(error, &program, &words))
+        }
         Err(error) => match configuration.variable(&error) {
             Some(variable) => {
                 Err(Failure::Usage(format!("{}\nnote: the value was set by {variable}", usage(&error))))
@@ -182,6 +186,23 @@ fn apiserver(mut values: FlagValues) -> Result<CliCommand, Failure> {
 fn is_no_error(kind: ErrorKind) -> bool {
     use ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand, DisplayVersion};
     matches!(kind, DisplayHelp | DisplayVersion | DisplayHelpOnMissingArgumentOrSubcommand)
+}
+
+/// clap takes `-sort` for the short flag `-s`, and suggests nothing. Users of Go programs often type a single dash.
+fn unknown_argument(mut error: clap::Error, program: &Command, words: &[String]) -> Failure {
+    if error.get(ContextKind::SuggestedArg).is_none()
+        && let Some(ContextValue::String(unknown)) = error.get(ContextKind::InvalidArg)
+        && unknown.starts_with('-')
+        && let Some(word) = words.iter().find(|word| word.starts_with(unknown))
+    {
+        let command =
+            words.iter().fold(program, |command, word| command.find_subcommand(word).unwrap_or(command));
+        let known = command.get_arguments().filter_map(Arg::get_long);
+        if let Some(name) = suggestion::nearest(flags::flag_name(word), known) {
+            error.insert(ContextKind::SuggestedArg, ContextValue::String(format!("--{name}")));
+        }
+    }
+    usage(&error)
 }
 
 fn usage(error: &clap::Error) -> Failure {

@@ -85,6 +85,26 @@ fn usage_errors_have_a_hint() {
     assert!(parse("pintle dev --port=x").unwrap_err().contains("invalid value 'x' for '--port <PORT>'"));
 }
 
+#[test]
+fn mistyped_flags_get_a_suggestion() {
+    for (line, meant) in [
+        ("pintle apiserver --etcd-server=a", "etcd-servers"),
+        ("pintle apiserver --secure_prot 1", "secure-port"),
+        ("pintle apiserver --tls-cert a", "tls-cert-file"),
+        ("kube-apiserver -etcd-server=a", "etcd-servers"),
+        ("pintle storage --datadir a", "data-dir"),
+        ("etcd -listen_client_urls=a", "listen-client-urls"),
+        ("etcd --nmae=a", "name"),
+        ("pintle ctl get a --endpoint b", "endpoints"),
+        ("pintle ctl member list -endpoints=b", "endpoints"),
+        ("pintle dev --in-memroy", "in-memory"),
+        ("pintle top -sort cpu", "sort"),
+    ] {
+        let error = parse(line).unwrap_err();
+        assert!(error.contains(&format!("exists: '--{meant}'")), "{line}: {error}");
+    }
+}
+
 /// A command and all below it, at the narrowest width.
 fn all_commands() -> Vec<Command> {
     let mut program = definition::command(&FlagTable::load()).term_width(definition::HELP_WIDTH_MIN);

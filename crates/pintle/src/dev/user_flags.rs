@@ -1,6 +1,6 @@
 //! Flags after `--`, which go to each API server. They replace those that `pintle dev` would set.
 
-use crate::flags::{FlagTable, FlagValues, normalize};
+use crate::flags::{FlagTable, FlagValues, flag_name, normalize};
 use pintle_command::failure::Failure;
 
 /// Flags of `pintle apiserver` that would break a development server.
@@ -33,7 +33,7 @@ impl UserFlags {
     pub(super) fn parse(words: &[String]) -> Result<UserFlags, Failure> {
         let flags = normalize(&FlagTable::load(), words)?;
 
-        for name in flags.iter().map(|flag| name(flag)) {
+        for name in flags.iter().map(|flag| flag_name(flag)) {
             if let Some(reserved) = RESERVED.iter().find(|reserved| reserved.names.contains(&name)) {
                 let help = reserved.help;
                 return Err(Failure::Usage(format!(
@@ -48,13 +48,13 @@ impl UserFlags {
 
     /// Whether the flag with this name, without dashes, is among them.
     pub(super) fn has(&self, wanted: &str) -> bool {
-        self.0.iter().any(|flag| name(flag) == wanted)
+        self.0.iter().any(|flag| flag_name(flag) == wanted)
     }
 
     /// The `defaults` that are not replaced, followed by these flags. Order alone is not enough, because a
     /// repeated list is extended.
     pub(super) fn merge(&self, mut defaults: Vec<String>) -> Vec<String> {
-        defaults.retain(|flag| !self.replaces(name(flag)));
+        defaults.retain(|flag| !self.replaces(flag_name(flag)));
         defaults.extend_from_slice(&self.0);
         defaults
     }
@@ -67,12 +67,6 @@ impl UserFlags {
             _ => self.has(name),
         }
     }
-}
-
-/// `name` of `--name=value`.
-fn name(flag: &str) -> &str {
-    let flag = flag.trim_start_matches('-');
-    flag.split_once('=').map_or(flag, |(name, _)| name)
 }
 
 #[cfg(test)]
@@ -110,6 +104,7 @@ mod tests {
             ("--help", "help: `pintle apiserver --help`"),
             ("-h", "help: `pintle apiserver --help`"),
             ("--no-such", "unknown flag: --no-such"),
+            ("--event-tll=1h", "a similar flag exists: '--event-ttl'"),
             ("--event-ttl=soon", "expected a duration"),
         ] {
             let error = UserFlags::parse(&words(line)).unwrap_err().to_string();

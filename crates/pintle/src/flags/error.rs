@@ -1,5 +1,8 @@
 //! Syntax errors of flags, in the words of pflag where it has them.
 
+use super::normalize::flag_name;
+use super::table::FlagTable;
+use crate::suggestion;
 use pintle_command::failure::Failure;
 use pintle_meta::field::go_quote;
 
@@ -46,8 +49,22 @@ pub(crate) enum FlagError {
     },
 }
 
+impl FlagError {
+    /// The flag that was probably meant in place of an unknown one.
+    pub(crate) fn similar_flag(&self) -> Option<&'static str> {
+        let typed = match self {
+            FlagError::Unknown(name) => name.as_str(),
+            FlagError::UnknownShorthand { word, .. } => flag_name(word),
+            _ => return None,
+        };
+        let flags = FlagTable::load();
+        suggestion::nearest(typed, flags.iter().map(|flag| flag.name))
+    }
+}
+
 impl From<FlagError> for Failure {
     fn from(error: FlagError) -> Failure {
-        Failure::Usage(format!("{error}\nhelp: `pintle apiserver --help` lists the flags"))
+        let problem = suggestion::append(&error.to_string(), error.similar_flag());
+        Failure::Usage(format!("{problem}\nhelp: `pintle apiserver --help` lists the flags"))
     }
 }

@@ -19,5 +19,5 @@ pub(crate) mod value;
 pub(crate) use command::command;
 pub(crate) use error::FlagError;
 pub(crate) use flag_values::FlagValues;
-pub(crate) use normalize::normalize;
+pub(crate) use normalize::{flag_name, normalize};
 pub(crate) use table::FlagTable;

@@ -40,6 +40,12 @@ pub(crate) fn normalize(flags: &FlagTable, arguments: &[String]) -> Result<Vec<S
     Ok(words)
 }
 
+/// `name` of `-name` or `--name=value`.
+pub(crate) fn flag_name(word: &str) -> &str {
+    let flag = word.trim_start_matches('-');
+    flag.split_once('=').map_or(flag, |(name, _)| name)
+}
+
 /// `--name`, `--name=value`.
 fn long_flag<'a>(flags: &'a FlagTable, word: &'a str) -> Result<(&'a Flag, Option<&'a str>), FlagError> {
     let body = &word[2..];

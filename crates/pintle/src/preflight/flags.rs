@@ -94,10 +94,17 @@ fn well_formed(arguments: &[String], report: &mut Report) -> Vec<String> {
 
         match read_one(&table, words) {
             Ok(flag) => flags.extend(flag),
-            Err(error) => report.error(Area::Flags, error, ERROR_HELP),
+            Err(error) => report.error(Area::Flags, &error, &help_for(&error)),
         }
     }
     flags
+}
+
+fn help_for(error: &FlagError) -> String {
+    match error.similar_flag() {
+        Some(name) => format!("{ERROR_HELP}; a similar flag exists: '--{name}'"),
+        None => ERROR_HELP.to_owned(),
+    }
 }
 
 /// Normalizes the words of one flag, and validates its value. `None` for a final `--`.

@@ -165,7 +165,8 @@ impl Finding {
     /// A hint in `message` replaces `help`: the server's own errors know better what to do.
     pub(super) fn new(severity: Severity, area: Area, message: &str, help: &str) -> Finding {
         let (message, help) = message.split_once("\nhelp: ").unwrap_or((message, help));
-        Finding { severity, area, message: message.to_owned(), help: help.to_owned(), keys: Vec::new() }
+        let help = help.replace("\nhelp: ", "; ");
+        Finding { severity, area, message: message.to_owned(), help, keys: Vec::new() }
     }
 
     fn text(&self) -> String {

@@ -241,7 +241,6 @@ impl EtcdFlags {
     }
 
     /// Names of all flags.
-    #[cfg(test)]
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|flag| flag.name.as_str())
     }

@@ -2,6 +2,7 @@
 
 use super::etcd_flags::EtcdFlags;
 use super::{LogLine, Setting, usage};
+use crate::suggestion;
 use pintle_command::failure::Failure;
 
 /// Log verbosity, whose value may follow without a space: `-v4`.
@@ -36,7 +37,10 @@ pub(super) fn read(
         };
 
         let (name, value) = split_flag(body);
-        let Some(flag) = flags.find(name) else { return Err(usage(format!("unknown flag: --{name}"))) };
+        let Some(flag) = flags.find(name) else {
+            let similar = suggestion::nearest(name, flags.names());
+            return Err(usage(suggestion::append(&format!("unknown flag: --{name}"), similar)));
+        };
         let value = match value {
             Some(value) => value.to_owned(),
             None if flag.is_switch() => "true".to_owned(),
