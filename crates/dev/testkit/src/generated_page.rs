@@ -1,4 +1,4 @@
-//! Keeps the generated part of a page in `docs/reference` current.
+//! Keeps generated documentation current: the pages in `docs/reference`, and the man page.
 
 use std::fs;
 
@@ -10,13 +10,20 @@ const UPDATE_VARIABLE: &str = "PINTLE_UPDATE_DOCS";
 
 /// Asserts that `blocks`, such as headings, paragraphs and tables, follow the marker in the page `name`.
 pub fn assert_current(name: &str, blocks: &[String]) {
-    let path = format!("{}/../../../docs/reference/{name}", env!("CARGO_MANIFEST_DIR"));
-    let stored = fs::read_to_string(&path).unwrap();
+    let file = format!("docs/reference/{name}");
+    let stored = fs::read_to_string(in_repository(&file)).unwrap();
     let Some((introduction, _)) = stored.split_once(MARKER) else {
-        panic!("docs/reference/{name} lacks the line {MARKER}");
+        panic!("{file} lacks the line {MARKER}");
     };
 
     let page = format!("{introduction}{MARKER}\n{}\n", blocks.join("\n\n"));
+    assert_file_current(&file, &page);
+}
+
+/// Asserts that `page` is the whole content of `file`, whose path begins at the top of the repository.
+pub fn assert_file_current(file: &str, page: &str) {
+    let path = in_repository(file);
+    let stored = fs::read_to_string(&path).unwrap();
     if page == stored {
         return;
     }
@@ -26,5 +33,9 @@ pub fn assert_current(name: &str, blocks: &[String]) {
     }
 
     let difference = page.lines().zip(stored.lines()).find(|(expected, found)| expected != found);
-    panic!("docs/reference/{name} is outdated; run the command in\n{MARKER}{difference:#?}");
+    panic!("{file} is outdated; run the command in\n{MARKER}{difference:#?}");
+}
+
+fn in_repository(file: &str) -> String {
+    format!("{}/../../../{file}", env!("CARGO_MANIFEST_DIR"))
 }

@@ -3,6 +3,8 @@
 mod completion;
 mod definition;
 #[cfg(test)]
+mod man_page;
+#[cfg(test)]
 mod reference;
 mod short_help;
 

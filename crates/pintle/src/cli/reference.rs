@@ -62,7 +62,7 @@ fn describe(command: &Command, parent: &Command, blocks: &mut Vec<String>) {
     }
 }
 
-fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
+pub(super) fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|command| !command.is_hide_set() && command.get_name() != "help")
 }
 
@@ -76,7 +76,7 @@ fn subcommand_table(command: &Command) -> String {
     table(&["command", "description"], subcommands(command).map(row))
 }
 
-fn full_name(command: &Command) -> &str {
+pub(super) fn full_name(command: &Command) -> &str {
     command.get_bin_name().unwrap()
 }
 
@@ -84,14 +84,14 @@ fn description(command: &Command) -> String {
     escaped(&command.get_about().unwrap().to_string())
 }
 
-fn usage(command: &Command) -> String {
+pub(super) fn usage(command: &Command) -> String {
     let usage = command.clone().render_usage().to_string();
     let lines: Vec<&str> = usage.trim_start_matches("Usage:").lines().map(str::trim).collect();
     lines.join("\n")
 }
 
 /// Whether an argument is listed with this command: clap copies global ones into all subcommands.
-fn is_own(argument: &Arg, parent: &Command) -> bool {
+pub(super) fn is_own(argument: &Arg, parent: &Command) -> bool {
     let is_help = matches!(argument.get_action(), ArgAction::Help);
     let is_inherited = parent.get_arguments().any(|other| other.is_global_set() && other == argument);
     !is_help && !is_inherited && !argument.is_hide_set()
