@@ -85,6 +85,26 @@ fn usage_errors_have_a_hint() {
     assert!(parse("pintle dev --port=x").unwrap_err().contains("invalid value 'x' for '--port <PORT>'"));
 }
 
+#[test]
+fn mistyped_flags_get_a_suggestion() {
+    for (line, meant) in [
+        ("pintle apiserver --etcd-server=a", "etcd-servers"),
+        ("pintle apiserver --secure_prot 1", "secure-port"),
+        ("pintle apiserver --tls-cert a", "tls-cert-file"),
+        ("kube-apiserver -etcd-server=a", "etcd-servers"),
+        ("pintle storage --datadir a", "data-dir"),
+        ("etcd -listen_client_urls=a", "listen-client-urls"),
+        ("etcd --nmae=a", "name"),
+        ("pintle ctl get a --endpoint b", "endpoints"),
+        ("pintle ctl member list -endpoints=b", "endpoints"),
+        ("pintle dev --in-memroy", "in-memory"),
+        ("pintle top -sort cpu", "sort"),
+    ] {
+        let error = parse(line).unwrap_err();
+        assert!(error.contains(&format!("exists: '--{meant}'")), "{line}: {error}");
+    }
+}
+
 /// A command and all below it, at the narrowest width.
 fn all_commands() -> Vec<Command> {
     let mut program = definition::command(&FlagTable::load()).term_width(definition::HELP_WIDTH_MIN);
@@ -97,6 +117,37 @@ fn all_commands() -> Vec<Command> {
         commands.push(command);
     }
     commands
+}
+
+#[test]
+fn short_help_fits_on_two_screens() {
+    const SCREEN_LINES: usize = 40;
+
+    for mut command in all_commands() {
+        let help = command.render_help().to_string();
+        let lines = help.lines().count();
+        assert!(lines <= 2 * SCREEN_LINES, "{lines} lines; set `hide_short_help` on rare flags:\n{help}");
+    }
+}
+
+#[test]
+fn short_help_of_the_servers_has_their_common_flags() {
+    for (command, common) in [("apiserver", short_help::APISERVER), ("storage", short_help::STORAGE)] {
+        let help = output(&format!("pintle {command} -h"));
+        for name in common {
+            assert!(help.contains(&format!("  --{name}")), "{command} lacks --{name}");
+        }
+    }
+}
+
+#[test]
+fn long_help_has_all_flags() {
+    for mut command in all_commands() {
+        let help = command.render_long_help().to_string();
+        for flag in command.get_arguments().filter(|flag| !flag.is_hide_set() && !flag.is_positional()) {
+            assert!(help.contains(&flag.to_string()), "{command} lacks {flag}");
+        }
+    }
 }
 
 /// The indented lines of the text after the flags.

@@ -26,6 +26,7 @@ use credentials::Credentials;
 use data_dir::DataDir;
 use pintle_apiserver::ShutdownSignals;
 use pintle_command::clock;
+use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{self, Renewal};
 use pintle_command::runtime;
@@ -194,7 +195,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
 fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> {
     let directory = &prepared.directory;
     if directory.cluster().exists() {
-        eprintln!(
+        errln!(
             "note: {} contains the objects of a cluster of processes; use --nodes to start it",
             directory.cluster().display()
         );
@@ -262,7 +263,8 @@ impl Prepared<'_> {
 
     /// Lines of the greeting about the users, the web page and the audit log.
     fn greeting_details(&self, audit_log: &Path) -> String {
-        let mut details = greeting::users(&self.directory);
+        let mut details = greeting::OWN_COMMANDS.to_owned();
+        details += &greeting::users(&self.directory);
         // The token of the page is in the generated token file.
         if !self.user_flags.has("token-auth-file") {
             details += &greeting::web_page(&self.directory);
