@@ -24,7 +24,7 @@ Examples:
   pintle-load compare embedded=pintle separate=pintle,pintle --rows renew-lease"
 )]
 pub(crate) struct CompareArgs {
-    /// Servers as [LABEL=]APISERVER[,STORAGE]. Programs whose names begin with kube-apiserver or etcd are those; all
+    /// Servers as `[LABEL=]APISERVER[,STORAGE]`. Programs whose names begin with kube-apiserver or etcd are those; all
     /// others are Pintle. Ratios are relative to the first server
     #[arg(required = true, value_name = "SERVER", value_parser = Contender::parse)]
     pub(super) contenders: Vec<Contender>,

@@ -22,7 +22,7 @@ const STORAGE_QUOTA: &str = "--quota-backend-bytes=8589934592";
   pintle-load capacity kube-apiserver,etcd pintle --chart capacity.svg
   pintle-load capacity pintle --nodes 100,1000,5000")]
 pub(crate) struct CapacityArgs {
-    /// Servers as [LABEL=]APISERVER[,STORAGE], as for `compare`
+    /// Servers as `[LABEL=]APISERVER[,STORAGE]`, as for `compare`
     #[arg(required = true, value_name = "SERVER", value_parser = Contender::parse)]
     contenders: Vec<Contender>,
     /// Run these sizes instead of a search

@@ -36,7 +36,7 @@ const FLOOD_OBJECT_BYTES: usize = 16 << 10;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Example:\n  pintle-load tenants kube-apiserver,etcd pintle")]
 pub(crate) struct TenantsArgs {
-    /// Servers as [LABEL=]APISERVER[,STORAGE], as for `compare`
+    /// Servers as `[LABEL=]APISERVER[,STORAGE]`, as for `compare`
     #[arg(required = true, value_name = "SERVER", value_parser = Contender::parse)]
     contenders: Vec<Contender>,
     /// Number of tenants; fewer are started if they fill half of the available memory

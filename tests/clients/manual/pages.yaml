@@ -49,7 +49,7 @@ testing_operators:
   page: docs/start/testing-operators.md
   replace: {go test ./...: "sh -c '$KUBEBUILDER_ASSETS/kube-apiserver --version'"}
   setup: [*project]
-  skip: {cargo tests: "`cargo tests` runs the example"}
+  skip: {cargo tests: "`cargo tests --all` runs the example"}
 
 admission:
   page: docs/guides/admission.md

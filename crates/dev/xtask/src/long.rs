@@ -104,7 +104,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
                 program::run(&mut cargo(&["differences", "--seconds", &seconds]))
             })
         }
-        Run::Benchmarks => stages.run("benchmarks", "see docs/reference/performance.md", || {
+        Run::Benchmarks => stages.run("benchmarks", "see benches/README.md", || {
             let server = args.server()?;
 
             program::run(cargo(&["compare"]).arg(&server))?;

@@ -1,5 +1,6 @@
 //! Strategy of a kind: defaults, and the fields that writes clear, set and keep. It corresponds to kube-apiserver's
-//! RESTCreateStrategy, RESTUpdateStrategy and RESTDeleteStrategy; simple cases are data, see [`StrategyFlags`].
+//! RESTCreateStrategy, RESTUpdateStrategy and RESTDeleteStrategy; simple cases are data, see
+//! [`StrategyFlags`](crate::resource::StrategyFlags).
 //!
 //! All functions are pure: time and ids are parameters.
 

@@ -8,6 +8,7 @@
 
 mod request;
 mod server;
+// Every build has it, because a feature would make `cargo dev` and the tests compile this crate twice.
 mod test_server;
 
 pub use request::RequestHandler;

@@ -19,7 +19,7 @@ pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
     for alias in ALIASES {
         tree.link(&format!("bin/{alias}"), "pintle");
     }
-    for file in ["CHANGELOG.md", "README.md", "SECURITY.md"] {
+    for file in ["CHANGELOG.md", "README.md", "SECURITY.md", "benches/README.md"] {
         tree.file(file, 0o644, read(Path::new(file))?);
     }
 

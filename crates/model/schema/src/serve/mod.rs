@@ -1,7 +1,7 @@
 //! Fast path from stored bytes to a response without decoding the object. Most objects are stored in the version that
 //! is served, with all defaults. That is checked once for each stored value, and kept in its [`Verdict`].
 //!
-//! `None` means that the object has to be decoded by [`form::from_stored`](crate::form::from_stored).
+//! `None` means that the object has to be decoded by [`form::from_stored`].
 //!
 //! Of objects that are stored as JSON, as all custom objects are, the first reader decodes the object. If its response
 //! is the stored text with a resourceVersion, later ones copy that text.

@@ -18,7 +18,7 @@ pub const DISCARDED_MAX: usize = 256 * 1024;
 /// Maximum duration of discarding.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Body of a request. When dropped, it passes its unread rest to [`Unread`], which can discard it.
+/// Body of a request. When dropped, it passes its unread rest to `Unread`, which can discard it.
 #[derive(Debug)]
 pub struct Incoming {
     /// `None` without a body, and after the last frame.

@@ -19,7 +19,7 @@ impl Node {
     /// Upstream: etcdserver.EtcdServer.RangeStream, etcdserver.EtcdServer.rangeStream
     ///
     /// # Errors
-    /// [`NodeError`](super::NodeError), immediately or as the last item of the stream.
+    /// [`NodeError`], immediately or as the last item of the stream.
     pub async fn range_stream(
         &self,
         request: RangeRequest,

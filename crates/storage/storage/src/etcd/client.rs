@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// Client of a cluster that serves etcd's API. See the [module](self) for retries and limits.
+/// Client of a cluster that serves etcd's API. See the [module](crate::etcd) for retries and limits.
 ///
 /// Dropping it closes its connections. Watches then end with [`LeaderLost`](crate::Error::LeaderLost).
 #[derive(Debug)]

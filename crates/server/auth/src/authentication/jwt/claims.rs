@@ -43,7 +43,7 @@ impl Claims {
     /// Reads the registered claims as go-jose does.
     ///
     /// # Errors
-    /// [`InvalidClaim`].
+    /// If a claim has a wrong type.
     pub fn read(claims: &Value) -> Result<Claims, InvalidClaim> {
         let text = |name| match claims.get(name) {
             None | Some(Value::Null) => Ok(String::new()),

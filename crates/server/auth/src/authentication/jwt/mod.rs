@@ -161,7 +161,7 @@ impl KeySet {
     /// only be signed by that one.
     ///
     /// # Errors
-    /// [`SignatureError`].
+    /// If none of the keys has signed the token with an allowed algorithm.
     pub fn verify<'a>(
         &self,
         jwt: &'a Jwt<'_>,

@@ -62,7 +62,7 @@ impl IssuerDiscovery {
     /// Documents of `issuer`. Without `jwks_uri`, the keys are at `address`, which is `host:port`.
     ///
     /// # Errors
-    /// [`DiscoveryError`].
+    /// If the settings give no valid documents, which are then not served.
     pub fn new(
         issuer: &str,
         jwks_uri: Option<&str>,

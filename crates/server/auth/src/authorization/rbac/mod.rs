@@ -90,7 +90,7 @@ impl Rbac {
     /// The current index. Waits until it is loaded.
     ///
     /// # Errors
-    /// [`NotCurrent`] if that takes too long.
+    /// If that takes too long.
     pub async fn index(&self) -> Result<Arc<Index>, NotCurrent> {
         if let Some(index) = self.0.index.load_full() {
             return Ok(index);
@@ -101,7 +101,7 @@ impl Rbac {
     /// An index with every write that completed before the call.
     ///
     /// # Errors
-    /// [`NotCurrent`] if storage or the watch cache doesn't respond in time.
+    /// If storage or the watch cache doesn't respond in time.
     pub async fn latest(&self) -> Result<Arc<Index>, NotCurrent> {
         let current = timeout(CATCH_UP_TIMEOUT, self.0.resources[0].view().current_revision()).await;
         let revision = match current {
