@@ -165,6 +165,9 @@ pub trait Volume: Debug + Send + Sync {
     /// [`DiskError`].
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError>;
 
+    /// Makes all further disks newer than the one with this number, which may be on a volume that is not mounted.
+    fn continue_after(&self, _number: u64) {}
+
     /// Removes the newest disk, which was never completed. The one before it becomes the newest.
     ///
     /// # Errors

@@ -44,8 +44,9 @@ pub enum DataDirError {
     ForeignPart(PathBuf),
     /// A copy was put over the directory, and a newer snapshot or state database is left. Contains its path.
     #[error(
-        "{} is newer than member.json, as after a copy was put over the data directory. Move the data directory away. \
-         Then put the whole copy in its place, restore a backup, or let the member get the data from the other members",
+        "{} is newer than member.json, as after a copy was put over the data directory. To go back to that copy, move the \
+         data directory away, and put the copy in its place. If the member has run well since, with an earlier release, \
+         remove the files `.stamp-*` beside it; otherwise that can lose acknowledged writes",
         .0.display()
     )]
     NewerFile(PathBuf),

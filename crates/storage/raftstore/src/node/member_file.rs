@@ -99,9 +99,9 @@ pub(crate) struct MemberJson {
     /// The random ID of this directory, which the stamps of its parts repeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) directory: Option<u64>,
-    /// Names of the newest snapshot and of the newest state database.
+    /// The highest index of a snapshot, and the highest number of a state database, that this directory has had.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) newest: BTreeMap<Part, String>,
+    pub(super) highest: BTreeMap<Part, u64>,
     /// Grows with each change, so that the newer of two intact files is known.
     #[serde(default)]
     pub(super) sequence: u64,

@@ -261,3 +261,24 @@ async fn a_copy_of_a_longer_history_is_refused_only_while_a_file_of_the_other_hi
     fs::remove_dir_all(directory.join("state/state-2")).unwrap();
     assert_serves(&directory, "copied").await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_accepts_each_state_database_that_it_has_had() {
+    let machine = Machine::new().await;
+    let directory = machine.path("member");
+    let node = start(&directory).await.unwrap();
+    eventually!(node.put(put("key", "kept")).await).await;
+    node.store().defragment().unwrap();
+    node.stop().await;
+    drop(node);
+
+    // The volume is missing for every other start.
+    let state = directory.join("state");
+    fs::create_dir(machine.path("other")).unwrap();
+    for _ in 0..3 {
+        fs::rename(&state, machine.path("moved")).unwrap();
+        fs::rename(machine.path("other"), &state).unwrap();
+        fs::rename(machine.path("moved"), machine.path("other")).unwrap();
+        assert_serves(&directory, "kept").await;
+    }
+}

@@ -18,6 +18,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -53,6 +54,8 @@ pub struct SledVolume {
     /// The open directory, which tells the free space even after somebody has deleted it.
     handle: Arc<fs::File>,
     cache_bytes: u64,
+    /// The highest number that the member has used, if it has said so.
+    used_number: AtomicU64,
     /// Of the disks that were opened, by number.
     value_files: Mutex<BTreeMap<u64, Weak<ValueFiles>>>,
 }
@@ -80,7 +83,13 @@ impl SledVolume {
         fs::create_dir_all(directory)?;
         let cache_bytes = cache_bytes.max(CACHE_MIN);
         let handle = Arc::new(fs::File::open(directory)?);
-        Ok(SledVolume { directory: directory.to_owned(), handle, cache_bytes, value_files: Mutex::default() })
+        Ok(SledVolume {
+            directory: directory.to_owned(),
+            handle,
+            cache_bytes,
+            used_number: AtomicU64::new(0),
+            value_files: Mutex::default(),
+        })
     }
 
     /// Numbers of the existing disks, in order.
@@ -163,7 +172,8 @@ impl Volume for SledVolume {
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
         let numbers = self.numbers().map_err(|error| failed("can't be found", &error))?;
-        let number = numbers.last().map_or(1, |number| number + 1);
+        let existing = numbers.last().copied().unwrap_or(0);
+        let number = existing.max(self.used_number.load(Ordering::Relaxed)) + 1;
 
         self.open_number(number).inspect_err(|_| {
             // Otherwise the next start would open it as the newest.
@@ -173,6 +183,10 @@ impl Volume for SledVolume {
                 tracing::warn!(%error, number, "can't remove an incomplete state database");
             }
         })
+    }
+
+    fn continue_after(&self, number: u64) {
+        self.used_number.fetch_max(number, Ordering::Relaxed);
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {

@@ -9,7 +9,7 @@ use super::Recovery;
 use super::stamps::Stamps;
 use crate::disk::{Disk, DiskError, Volume};
 use crate::files::{File, Files};
-use crate::node::{DataDir, DataDirError, MemberFile};
+use crate::node::{DataDir, DataDirError, MemberFile, Part};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -134,6 +134,9 @@ impl Volume for Fenced<dyn Volume> {
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
+        if let Some(number) = self.member_file.contents().highest.get(&Part::State) {
+            self.inner.continue_after(*number);
+        }
         self.stamping(Volume::create).map_err(|error| unchangeable(&error))?
     }
 

@@ -5,8 +5,8 @@
 //! show that, because snapshots move between members. So a member notes the newest file of each part twice:
 //!
 //! ```text
-//! member.json                  has the random ID of the directory, and names the file, such as `state-2`
-//! state/.stamp-ID-N-state-2    is empty; N is the sequence number of the first member.json that named the file
+//! member.json                  has the random ID of the directory, and the number of the file, which only grows
+//! state/.stamp-ID-N-state-2    is empty; N is the sequence number of the first member.json that knew the file
 //! ```
 //!
 //! `cp` overwrites the first note and leaves the second. The rule is that `member.json` must know each file that has a
@@ -51,14 +51,6 @@ impl Stamp {
 
     fn name(&self) -> String {
         format!("{PREFIX}{:016x}-{}-{}", self.directory, self.sequence, self.file)
-    }
-
-    fn is_newer_than(&self, contents: &MemberJson, part: Part) -> bool {
-        match contents.directory {
-            Some(_) => rank(&self.file) > contents.newest.get(&part).and_then(|name| rank(name)),
-            // An earlier release has written `member.json`, and it keeps only the sequence number.
-            None => self.sequence > contents.sequence,
-        }
     }
 }
 
@@ -110,14 +102,15 @@ impl Stamps {
 
         for part in parts.iter() {
             let names = part.names()?;
-            let files = names.iter().filter(|name| rank(name).is_some());
-            let Some(file) = files.max_by_key(|name| rank(name)) else { continue };
+            let ranked = names.iter().filter_map(|name| Some((rank(name)?, name)));
+            let Some((number, file)) = ranked.max() else { continue };
 
             // `member.json` comes first, so that a crash never leaves a stamp that is ahead of it.
             let directory = self.member_file.contents().directory.unwrap_or_else(rand_of_openraft::random);
             self.member_file.change(|contents| {
                 contents.directory = Some(directory);
-                contents.newest.insert(part.part, file.clone());
+                let highest = contents.highest.entry(part.part).or_default();
+                *highest = number.max(*highest);
             })?;
 
             if !stamps_in(&names).any(|stamp| stamp.file == *file) {
@@ -146,11 +139,24 @@ impl StampedPart {
             if has_other_id || member_file.identity().is_none() {
                 return Err(DataDirError::ForeignPart(self.path.clone()));
             }
-            if stamp.is_newer_than(&contents, self.part) {
+            if self.is_unknown(&stamp, &names, &contents) {
                 return Err(DataDirError::NewerFile(self.path.join(stamp.file)));
             }
         }
         Ok(())
+    }
+
+    /// Whether `member.json` is from before the stamped file. `names` are all files of this part.
+    fn is_unknown(&self, stamp: &Stamp, names: &[String], contents: &MemberJson) -> bool {
+        if contents.directory.is_some() {
+            return rank(&stamp.file) > contents.highest.get(&self.part).copied();
+        }
+
+        // An earlier release has written `member.json`, and keeps only the sequence number. A copy brings its own state
+        // database, so a single one is no leftover: that release has gone on with it.
+        let is_single_database =
+            self.part == Part::State && names.iter().filter_map(|name| rank(name)).count() == 1;
+        stamp.sequence > contents.sequence && !is_single_database
     }
 
     fn add_stamp(&self, stamp: &Stamp) -> Result<(), DataDirError> {
