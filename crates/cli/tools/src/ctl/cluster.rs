@@ -199,7 +199,6 @@ impl Cluster {
             }
         }
 
-        lines.push("help: check --endpoints (client URLs of members)".to_owned());
         Err(failed(with_advice(&lines.join("\n"), &errors)))
     }
 

@@ -9,8 +9,8 @@ use tonic::Status;
 
 /// Advice after any failed connection. A client without TLS sees only a closed connection or an invalid HTTP/2 frame, so
 /// the error does not tell whether TLS is the cause.
-pub(super) const TLS_HELP: &str = "if the member uses TLS, use an https:// endpoint and --cacert; if it requires client \
-                                   certificates, also --cert and --key";
+pub(super) const CONNECTION_HELP: &str = "check --endpoints (scheme and client port of a running member) and --cacert (its CA); \
+    if the member uses TLS, use an https:// endpoint and --cacert; if it requires client certificates, also --cert and --key";
 
 /// Error of a request to one member.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +39,7 @@ impl RequestError {
     /// What the user can do about it.
     pub(super) fn help(&self) -> Option<&'static str> {
         match self {
-            RequestError::Connection(_) => Some(TLS_HELP),
+            RequestError::Connection(_) => Some(CONNECTION_HELP),
             RequestError::Membership(error) => membership_help(error),
             RequestError::Denied => {
                 Some("`pintle ctl user get NAME --detail` shows the permissions of a user")

@@ -46,14 +46,14 @@ export KUBECONFIG={kubeconfig}
 Kubernetes {version} is served by {servers} on {tier}, each in its own process:
 
 {table}
-Paste the line above into another terminal, then try:
+Paste the line with `export` into another terminal, then try:
 
   kubectl create configmap hello --from-literal=greeting=hi
   kubectl --context={last} get configmap hello --output=yaml
   kubectl get configmaps --watch      # leave it running
+  kill -STOP {member:<16}         # pauses a storage member; kill -CONT resumes it
   kill -9 {member:<19}         # a storage member: with three of them the others continue
   kill -9 {apiserver:<19}         # an API server: use another context in the meantime
-  kill -STOP {member:<16}         # pauses a storage member; kill -CONT resumes it
   pintle ctl {control} \\
     endpoint status --write-out=table
 

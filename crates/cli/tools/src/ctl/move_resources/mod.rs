@@ -16,7 +16,7 @@ pub use transfer::Transfer;
 use super::args::ConnectionArgs;
 use super::cluster::storage_client;
 use super::print::outln;
-use super::request_error::TLS_HELP;
+use super::request_error::CONNECTION_HELP;
 use checks::Revisions;
 use pintle_catalog::storage_keys::OverriddenResource;
 use pintle_command::etcd::storage_prefix;
@@ -66,7 +66,7 @@ pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -
     let to = args.to.join(",");
 
     // A cluster that does not respond would hold up the first list for a minute.
-    transfer.revisions().await.map_err(|error| Failure::with_help(error, TLS_HELP))?;
+    transfer.revisions().await.map_err(|error| Failure::with_help(error, CONNECTION_HELP))?;
     transfer.find_custom_resources().await.map_err(failed)?;
 
     if args.dry_run {
