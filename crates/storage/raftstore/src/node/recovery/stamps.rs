@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! member.json                  has the random ID of the directory, and the number of the file, which only grows
-//! state/.stamp-ID-N-state-2    is empty; N is the sequence number of the first member.json that knew the file
+//! state/.stamp-state-2-ID-N    is empty; N is the sequence number of the first member.json that knew the file
 //! ```
 //!
 //! `cp` overwrites the first note and leaves the second. The rule is that `member.json` must know each file that has a
@@ -43,14 +43,15 @@ struct Stamp {
 
 impl Stamp {
     fn parse(name: &str) -> Option<Stamp> {
-        let (directory, rest) = name.strip_prefix(PREFIX)?.split_once('-')?;
-        let (sequence, file) = rest.split_once('-')?;
+        let (rest, sequence) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
+        let (file, directory) = rest.rsplit_once('-')?;
         let directory = u64::from_str_radix(directory, 16).ok()?;
         Some(Stamp { directory, sequence: sequence.parse().ok()?, file: file.to_owned() })
     }
 
+    /// It does not end as its file does, so that a search for `*.snapshot` finds only snapshots.
     fn name(&self) -> String {
-        format!("{PREFIX}{:016x}-{}-{}", self.directory, self.sequence, self.file)
+        format!("{PREFIX}{}-{:016x}-{}", self.file, self.directory, self.sequence)
     }
 }
 
