@@ -45,8 +45,8 @@ pub enum DataDirError {
     /// A copy was put over the directory, and a newer snapshot or state database is left. Contains its path.
     #[error(
         "{} is newer than member.json, as after a copy was put over the data directory. To go back to that copy, move the \
-         data directory away, and put the copy in its place. If the member has run well since, with an earlier release, \
-         remove the files `.stamp-*` beside it; otherwise that can lose acknowledged writes",
+         data directory away, and put the copy in its place. If you have nothing better than this directory, remove \
+         the files `.stamp-*` beside that file; the member may then lack acknowledged writes",
         .0.display()
     )]
     NewerFile(PathBuf),

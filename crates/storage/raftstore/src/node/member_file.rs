@@ -104,7 +104,7 @@ pub(crate) struct MemberJson {
     pub(super) highest: BTreeMap<Part, u64>,
     /// Grows with each change, so that the newer of two intact files is known.
     #[serde(default)]
-    pub(super) sequence: u64,
+    sequence: u64,
 }
 
 /// The other members in an applied membership.

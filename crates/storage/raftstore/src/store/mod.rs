@@ -190,14 +190,14 @@ pub struct Store {
 
 impl Store {
     /// Opens the state on disk or creates an empty one. Verifies all data. The state must include the last entry purged
-    /// from the log, which `needed` returns; it is called after the database was read. It gets the error of a
-    /// database that can't be opened now, and can fail so that this database is not replaced.
+    /// from the log, which `needed` returns; it is called after the database was read. It gets the last entry of the
+    /// database, or the error if that can't be opened now. It can fail so that no database is replaced.
     ///
     /// # Errors
     /// [`OpenError`], and errors of `needed`.
     pub fn open<E: From<OpenError>>(
         options: Options,
-        needed: impl FnOnce(Option<&DiskError>) -> Result<Option<u64>, E>,
+        needed: impl FnOnce(Result<Option<u64>, &DiskError>) -> Result<Option<u64>, E>,
     ) -> Result<Store, E> {
         let counters = Arc::new(Counters::default());
         let (opened, newest) = open::open(&options, &counters, needed)?;

@@ -16,11 +16,12 @@ use std::sync::atomic::Ordering;
 pub(super) fn open<E: From<OpenError>>(
     options: &Options,
     counters: &Arc<Counters>,
-    needed: impl FnOnce(Option<&DiskError>) -> Result<Option<u64>, E>,
+    needed: impl FnOnce(Result<Option<u64>, &DiskError>) -> Result<Option<u64>, E>,
 ) -> Result<(StoreState, Option<SnapshotFile>), E> {
     let mut damaged = Vec::new();
     let loaded = from_disk(options, counters, &mut damaged)?;
-    let needed = needed(loaded.as_ref().err())?;
+    let applied = loaded.as_ref().map(|disk| Some(disk.as_ref()?.applied?.index));
+    let needed = needed(applied)?;
     let disk = loaded.unwrap_or_else(|error| {
         tracing::error!(
             %error,

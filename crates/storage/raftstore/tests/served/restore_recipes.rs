@@ -282,3 +282,31 @@ async fn a_member_accepts_each_state_database_that_it_has_had() {
         assert_serves(&directory, "kept").await;
     }
 }
+
+/// Leaves only what release 0.2.0 writes into `member.json`.
+fn downgrade_member_file(directory: &Path) {
+    let text = fs::read_to_string(directory.join("member.json")).unwrap();
+    let fields = ["format", "cluster", "member", "token", "alone"].map(|name| format!("  \"{name}\""));
+    let kept = text.lines().filter(|line| fields.iter().any(|field| line.starts_with(field)));
+    let kept: Vec<&str> = kept.map(|line| line.trim_end_matches(',')).collect();
+    fs::write(directory.join("member.json"), format!("{{{}}}", kept.join(","))).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_copy_of_an_earlier_release_is_refused_over_later_files_but_a_downgrade_is_not() {
+    let machine = Machine::new().await;
+    let directory = machine.path("member");
+    let copy = machine.path("copy");
+    write_with_snapshot(&directory, "earlier").await;
+    copy_directory(&directory, &copy);
+    downgrade_member_file(&copy);
+    fs::remove_file(copy.join("member.copy")).unwrap();
+
+    write_with_snapshot(&directory, "later").await;
+    downgrade_member_file(&directory);
+    assert_serves(&directory, "later").await;
+
+    copy_directory(&copy, &directory);
+    let error = start(&directory).await.map(drop).unwrap_err().to_string();
+    assert!(error.contains("snapshot is newer than"), "{error}");
+}

@@ -84,7 +84,7 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
 
     let identity = member_file.identity();
     let expected_start = match identity {
-        Some(_) => match check_parts(&directory, &member_file, &log) {
+        Some(_) => match check_parts(&directory, &member_file, &log, checker.found.state.flatten()) {
             Ok(()) => checker.found.expected_start_with(&mut log, &member_file.contents()),
             Err(refusal) => Ok(ExpectedStart::Fails(refusal.to_string())),
         },
@@ -103,9 +103,12 @@ fn check_parts(
     directory: &LocalDataDir,
     member_file: &Arc<MemberFile>,
     log: &FoundLog,
+    applied: Option<EntryId>,
 ) -> Result<(), DataDirError> {
     restore_guard::check(directory.own_path())?;
-    Stamps::new(directory, Arc::clone(member_file)).check()?;
+    let stamps = Stamps::new(directory, Arc::clone(member_file));
+    stamps.check()?;
+    stamps.check_against_database(applied.map(|entry| entry.index))?;
     match raft::are_of_one_log(log.votes()) {
         Ok(true) => Ok(()),
         Ok(false) => Err(DataDirError::ForeignPart(directory.log())),

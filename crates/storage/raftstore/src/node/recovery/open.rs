@@ -9,6 +9,7 @@
 //! A crash between two steps loses nothing: the doubt is durable before the evidence for it is moved.
 
 use super::inquiry::Confirm;
+use super::stamps::Stamps;
 use super::{Action, Event, Facts, Loss, Reason, Recovery, Report, State, Survey, decide};
 use crate::compression::Compression;
 use crate::disk::{DiskError, Volume};
@@ -31,6 +32,7 @@ use tokio::time::{Instant, sleep};
 struct Storage {
     data_dir: Arc<dyn DataDir>,
     member_file: Arc<MemberFile>,
+    stamps: Arc<Stamps>,
     logs: Arc<dyn Files>,
     snapshots: Arc<dyn Files>,
     volume: Arc<dyn Volume>,
@@ -81,6 +83,7 @@ impl Recovery {
             volume: data_dir.volume(self.options.resource_limits.cache_bytes)?,
             data_dir,
             member_file: Arc::clone(&member_file),
+            stamps: Arc::clone(&self.stamps),
             compression: Compression::new(move || member_file.record_compression().map_err(io::Error::other)),
             resource_limits: self.options.resource_limits,
         };
@@ -273,7 +276,7 @@ impl Storage {
             compression: self.compression.clone(),
         };
         let mut found = None;
-        let store = Store::open(options, |state_error| {
+        let store = Store::open(options, |applied| {
             let log = found.insert(reading.take().expect("the store asks only once").finish()?);
             if contents.log {
                 log.expect_segments();
@@ -281,7 +284,8 @@ impl Storage {
             if !raft::are_of_one_log(log.votes()).map_err(inconsistent)? {
                 return Err(DataDirError::ForeignPart(self.data_dir.path().join("log")).into());
             }
-            self.check_readable(log, state_error, unreadable)?;
+            self.check_readable(log, applied.err(), unreadable)?;
+            self.stamps.check_against_database(applied.unwrap_or(None))?;
             Ok::<_, Interruption>(raft::required_state(log).map_err(inconsistent)?)
         });
         // Close the log before another attempt.

@@ -5,15 +5,17 @@
 //! show that, because snapshots move between members. So a member notes the newest file of each part twice:
 //!
 //! ```text
-//! member.json                  has the random ID of the directory, and the number of the file, which only grows
-//! state/.stamp-state-2-ID-N    is empty; N is the sequence number of the first member.json that knew the file
+//! member.json                has the random ID of the directory, and the number of the file, which only grows
+//! state/.stamp-state-2-ID    is empty
 //! ```
 //!
 //! `cp` overwrites the first note and leaves the second. The rule is that `member.json` must know each file that has a
-//! stamp. Releases before 0.4.0 write no stamps. The log needs none, because it has its own ID and its witness.
+//! stamp. The log needs no stamps, because it has its own ID and its witness.
+//!
+//! Releases before 0.4.0 write neither note. If one of them has written `member.json`, the state database that came with
+//! it takes the place of the first note: no file with a stamp may be newer than that database.
 
 use crate::files::{Files, remove_if_exists};
-use crate::node::member_file::MemberJson;
 use crate::node::{DataDir, DataDirError, MemberFile, Part};
 use crate::{disk, snapshots};
 use parking_lot::Mutex;
@@ -36,22 +38,19 @@ fn rank(name: &str) -> Option<u64> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Stamp {
     directory: u64,
-    /// It is 0 for a file that was there before the directory got its ID.
-    sequence: u64,
     file: String,
 }
 
 impl Stamp {
     fn parse(name: &str) -> Option<Stamp> {
-        let (rest, sequence) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
-        let (file, directory) = rest.rsplit_once('-')?;
+        let (file, directory) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
         let directory = u64::from_str_radix(directory, 16).ok()?;
-        Some(Stamp { directory, sequence: sequence.parse().ok()?, file: file.to_owned() })
+        Some(Stamp { directory, file: file.to_owned() })
     }
 
     /// It does not end as its file does, so that a search for `*.snapshot` finds only snapshots.
     fn name(&self) -> String {
-        format!("{PREFIX}{}-{:016x}-{}", self.file, self.directory, self.sequence)
+        format!("{PREFIX}{}-{:016x}", self.file, self.directory)
     }
 }
 
@@ -73,6 +72,22 @@ impl Stamps {
     /// Fails if a part has a file of another directory, or a newer one than `member.json` knows. Changes nothing.
     pub(crate) fn check(&self) -> Result<(), DataDirError> {
         self.parts.lock().iter().try_for_each(|part| part.check(&self.member_file))
+    }
+
+    /// The same for a `member.json` of an earlier release. `applied` is the last entry of the state database.
+    pub(crate) fn check_against_database(&self, applied: Option<u64>) -> Result<(), DataDirError> {
+        if self.member_file.contents().directory.is_some() {
+            return Ok(());
+        }
+
+        for part in self.parts.lock().iter() {
+            let known = match part.part {
+                Part::State => part.names()?.iter().filter_map(|name| rank(name)).min(),
+                _ => applied,
+            };
+            part.check_none_above(known)?;
+        }
+        Ok(())
     }
 
     /// Removes the stamps of files that are gone. Call it before a file gets its name, because names repeat: an
@@ -115,8 +130,7 @@ impl Stamps {
             })?;
 
             if !stamps_in(&names).any(|stamp| stamp.file == *file) {
-                let sequence = if stored_id.is_some() { self.member_file.contents().sequence } else { 0 };
-                part.add_stamp(&Stamp { directory, sequence, file: file.clone() })?;
+                part.add_stamp(&Stamp { directory, file: file.clone() })?;
             }
         }
         Ok(())
@@ -140,24 +154,20 @@ impl StampedPart {
             if has_other_id || member_file.identity().is_none() {
                 return Err(DataDirError::ForeignPart(self.path.clone()));
             }
-            if self.is_unknown(&stamp, &names, &contents) {
-                return Err(DataDirError::NewerFile(self.path.join(stamp.file)));
-            }
         }
-        Ok(())
+        match contents.directory {
+            Some(_) => self.check_none_above(contents.highest.get(&self.part).copied()),
+            None => Ok(()),
+        }
     }
 
-    /// Whether `member.json` is from before the stamped file. `names` are all files of this part.
-    fn is_unknown(&self, stamp: &Stamp, names: &[String], contents: &MemberJson) -> bool {
-        if contents.directory.is_some() {
-            return rank(&stamp.file) > contents.highest.get(&self.part).copied();
+    /// Fails if a file with a stamp has a higher rank than `known`.
+    fn check_none_above(&self, known: Option<u64>) -> Result<(), DataDirError> {
+        let names = self.names()?;
+        match stamps_in(&names).find(|stamp| names.contains(&stamp.file) && rank(&stamp.file) > known) {
+            Some(stamp) => Err(DataDirError::NewerFile(self.path.join(stamp.file))),
+            None => Ok(()),
         }
-
-        // An earlier release has written `member.json`, and keeps only the sequence number. A copy brings its own state
-        // database, so a single one is no leftover: that release has gone on with it.
-        let is_single_database =
-            self.part == Part::State && names.iter().filter_map(|name| rank(name)).count() == 1;
-        stamp.sequence > contents.sequence && !is_single_database
     }
 
     fn add_stamp(&self, stamp: &Stamp) -> Result<(), DataDirError> {
