@@ -14,7 +14,7 @@ const VARYING: [&str; 5] = [
 ];
 
 /// A shown line by which a page says that its command fails: an error, or a step that `pintle trace` marks as rejected.
-const FAILURE: &str = r"^(error: |Error from server|no$)";
+const FAILURE: &str = r"^error: |^Error from server|^The .* is invalid: | rejected$";
 
 /// Puts `...` in place of times, durations, sizes, IDs, addresses, revisions and indexes of the log.
 pub(super) fn mask_varying(line: &str) -> String {
