@@ -109,6 +109,11 @@ impl FoundLog {
         &self.runs
     }
 
+    /// Index of the last entry before any damage, which may be a purged one.
+    pub(crate) fn last_of_first_run(&self) -> Option<u64> {
+        self.runs.first()?.index.read().last()
+    }
+
     /// What is known about the last writes.
     pub fn end(&self) -> End {
         self.end

@@ -46,10 +46,13 @@ pub enum DataDirError {
     #[error(
         "{} is newer than member.json, as after a copy was put over the data directory. To go back to that copy, move the \
          data directory away, and put the copy in its place. If you have nothing better than this directory, remove \
-         the files `.stamp-*` beside that file; the member may then lack acknowledged writes",
+         the files `.stamp-*` in the directory of that file; the member may then lack acknowledged writes",
         .0.display()
     )]
     NewerFile(PathBuf),
+    /// The same may have happened to the files of a release that writes no stamps.
+    #[error(transparent)]
+    Leftover(super::recovery::Leftover),
     /// `member.json` can't be read.
     #[error("{} can't be read: {reason}", path.display())]
     Unreadable {

@@ -146,6 +146,11 @@ impl MemberJson {
         self.alone
     }
 
+    pub(super) fn raise_highest(&mut self, part: Part, number: u64) {
+        let highest = self.highest.entry(part).or_default();
+        *highest = number.max(*highest);
+    }
+
     pub(crate) fn set_identity(&mut self, identity: &Identity) {
         self.format = self.format.max(FORMAT_PLAIN);
         self.cluster = format!("{:x}", identity.cluster);

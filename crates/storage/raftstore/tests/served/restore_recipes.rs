@@ -308,5 +308,71 @@ async fn the_copy_of_an_earlier_release_is_refused_over_later_files_but_a_downgr
 
     copy_directory(&copy, &directory);
     let error = start(&directory).await.map(drop).unwrap_err().to_string();
-    assert!(error.contains("snapshot is newer than"), "{error}");
+    assert!(error.contains("snapshot is ahead of the log"), "{error}");
+}
+
+/// Leaves the files as releases before 0.4.0 write them.
+fn remove_stamps(directory: &Path) {
+    for path in files_below(directory) {
+        if path.file_name().unwrap().to_str().unwrap().starts_with(".stamp-") {
+            fs::remove_file(path).unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_over_later_files_of_an_earlier_release_is_refused() {
+    for later_file in ["snapshot", "state database", "snapshot and log segment"] {
+        for copy_release in ["0.2.0", "current"] {
+            let directory = TempDir::new().unwrap();
+            let copy = TempDir::new().unwrap();
+            write_with_snapshot(directory.path(), "earlier").await;
+            copy_directory(directory.path(), copy.path());
+            if copy_release == "0.2.0" {
+                downgrade_member_file(copy.path());
+                remove_stamps(copy.path());
+                fs::remove_file(copy.path().join("member.copy")).unwrap();
+                fs::remove_file(copy.path().join("log.end")).unwrap();
+            }
+
+            let node = start(directory.path()).await.unwrap();
+            eventually!(node.put(put("key", "later")).await).await;
+            match later_file {
+                "snapshot" => node.snapshot_now().await.unwrap(),
+                "state database" => node.store().defragment().map(drop).unwrap(),
+                _ => node.purge_log().await.unwrap(),
+            }
+            node.stop().await;
+            drop(node);
+            remove_stamps(directory.path());
+
+            copy_directory(copy.path(), directory.path());
+            // The first attempt must not make the second one accept the file.
+            for _ in 0..2 {
+                let error = start(directory.path()).await.map(drop).expect_err(later_file).to_string();
+                assert!(error.contains("is ahead of the log"), "{later_file}, {copy_release}: {error}");
+            }
+        }
+    }
+}
+
+/// An earlier release leaves such a snapshot if it is killed while it installs that snapshot.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority() {
+    let mut members = Members::start(3).await;
+    let leader = members.leader().await;
+    let follower = (leader + 1) % 3;
+    members.node(follower).put(put("key", "earlier")).await.unwrap();
+    members.stop(follower).await;
+
+    for value in ["later", "latest"] {
+        eventually!(members.node(leader).put(put("key", value)).await).await;
+        let name = members.node(leader).store().snapshot().unwrap().name;
+        let file = Path::new("snapshots").join(name);
+        fs::copy(members.path(leader).join(&file), members.path(follower).join(&file)).unwrap();
+    }
+
+    members.restart(follower).await;
+    let read = eventually!(members.node(follower).range(&get("key")).await).await;
+    assert_eq!(read.kvs[0].value, "latest");
 }

@@ -86,7 +86,10 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     let expected_start = match identity {
         Some(_) => match check_parts(&directory, &member_file, &log, checker.found.state.flatten()) {
             Ok(()) => checker.found.expected_start_with(&mut log, &member_file.contents()),
-            Err(refusal) => Ok(ExpectedStart::Fails(refusal.to_string())),
+            Err(DataDirError::Leftover(leftover)) if !has_no_peers(&member_file.contents(), None, true) => {
+Ok(ExpectedStart::NeedsOthers(leftover.to_string()))
+}
+Err(refusal) => Ok(ExpectedStart::Fails(refusal.to_string())),
         },
         None => Ok(ExpectedStart::Fails(
             "the identity of the member can't be read; put member.json back, or move all files away so that the member \
@@ -108,7 +111,9 @@ fn check_parts(
     restore_guard::check(directory.own_path())?;
     let stamps = Stamps::new(directory, Arc::clone(member_file));
     stamps.check()?;
-    stamps.check_against_database(applied.map(|entry| entry.index))?;
+    if let Some(leftover) = stamps.find_leftover(log, applied.map(|entry| entry.index))? {
+        return Err(DataDirError::Leftover(leftover));
+    }
     match raft::are_of_one_log(log.votes()) {
         Ok(true) => Ok(()),
         Ok(false) => Err(DataDirError::ForeignPart(directory.log())),
@@ -284,12 +289,6 @@ impl FoundState {
 
     /// What a start would do with this state and this log.
     fn expected_start_with(&self, log: &mut FoundLog, member: &MemberJson) -> io::Result<ExpectedStart> {
-        if !raft::are_of_one_log(log.votes())? {
-            return Ok(ExpectedStart::Fails(
-                "its log is that of another data directory; mount the right disks".to_owned(),
-            ));
-        }
-
         let with_state = self.expected_start();
         let ExpectedStart::Starts(state) = with_state else { return Ok(with_state) };
         let applied = self.state.flatten().max(self.snapshots.first().map(|(_, last)| *last));

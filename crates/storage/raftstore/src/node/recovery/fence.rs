@@ -110,7 +110,12 @@ impl Files for Fenced<dyn Files> {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.stamping(|files| files.rename(from, to))?
+        self.stamping(|files| {
+            if let Some(stamps) = &self.stamps {
+                stamps.announce_snapshot(to);
+            }
+            files.rename(from, to)
+        })?
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

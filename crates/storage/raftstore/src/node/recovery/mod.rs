@@ -26,6 +26,7 @@ pub(crate) mod stamps;
 mod survey;
 
 pub use decision::{Action, Directory, Event, Facts, Loss, MemberKey, Reason, Refusal, State, decide};
+pub use stamps::Leftover;
 pub use survey::{Address, Listing, Report, Survey};
 
 use super::identity::{Identity, cluster_id, member_id};

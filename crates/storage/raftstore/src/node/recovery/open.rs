@@ -9,7 +9,7 @@
 //! A crash between two steps loses nothing: the doubt is durable before the evidence for it is moved.
 
 use super::inquiry::Confirm;
-use super::stamps::Stamps;
+use super::stamps::{Leftover, Stamps};
 use super::{Action, Event, Facts, Loss, Reason, Recovery, Report, State, Survey, decide};
 use crate::compression::Compression;
 use crate::disk::{DiskError, Volume};
@@ -19,7 +19,7 @@ use crate::log::{self, FoundLog, Log, LogError, WitnessLocation};
 use crate::node::member_file::{MemberFile, MemberJson};
 use crate::node::{DataDir, DataDirError, Part, ResourceLimits, StartError};
 use crate::raft::{self, Doubt, Salvage};
-use crate::snapshots::SnapshotError;
+use crate::snapshots::{self, SnapshotError};
 use crate::store::{self, Store};
 use std::io;
 use std::sync::Arc;
@@ -63,6 +63,7 @@ enum Interruption {
     ReadError(String),
     /// The log is damaged, and the state database, which may have its entries, can't be opened.
     StateAndLog(String),
+    Leftover(Leftover),
     Failed(StartError),
 }
 
@@ -138,6 +139,7 @@ impl Recovery {
                     self.judge(loss, Some(&description), false).await?;
                     unreadable = Unreadable::SetAside;
                 }
+                Err(Interruption::Leftover(leftover)) => self.set_leftover_aside(storage, leftover).await?,
                 Err(Interruption::Failed(StartError::Store(store::OpenError::NeedsSnapshot {
                     needed,
                     damaged,
@@ -149,6 +151,29 @@ impl Recovery {
                 Err(Interruption::Failed(error)) => return Err(error),
             }
         }
+    }
+
+    /// A healthy majority has the right state, whatever has left the file. Without one, only the operator knows.
+    async fn set_leftover_aside(&self, storage: &Storage, leftover: Leftover) -> Result<(), StartError> {
+        if self.is_sole_member(None) {
+            return Err(DataDirError::Leftover(leftover).into());
+        }
+
+        let survey = self.survey(Vec::new(), Confirm::Always).await;
+        self.check_still_member(&survey)?;
+        if !survey.has_healthy_majority(&self.facts()) {
+            return Err(StartError::Waiting(format!("no healthy majority responds, and {leftover}")));
+        }
+
+        tracing::warn!(file = leftover.name, "setting aside a file that is ahead of the log");
+        let storage = storage.clone();
+        // The fence would stamp the next snapshot, which may be a leftover, too.
+        let unfenced_snapshots = self.data_dir.snapshot_files()?;
+        let set_aside = move || match leftover.part {
+            Part::State => storage.volume.set_aside().map(drop).map_err(store::OpenError::from),
+            _ => snapshots::set_aside(&*unfenced_snapshots, &leftover.name).map_err(store::OpenError::from),
+        };
+        Ok(blocking(set_aside).await??)
     }
 
     /// Returns what is missing, and describes the missing entries for an operator.
@@ -285,7 +310,9 @@ impl Storage {
                 return Err(DataDirError::ForeignPart(self.data_dir.path().join("log")).into());
             }
             self.check_readable(log, applied.err(), unreadable)?;
-            self.stamps.check_against_database(applied.unwrap_or(None))?;
+            if let Some(leftover) = self.stamps.find_leftover(log, applied.unwrap_or(None))? {
+                return Err(Interruption::Leftover(leftover));
+            }
             Ok::<_, Interruption>(raft::required_state(log).map_err(inconsistent)?)
         });
         // Close the log before another attempt.

@@ -12,10 +12,10 @@
 //! `cp` overwrites the first note and leaves the second. The rule is that `member.json` must know each file that has a
 //! stamp. The log needs no stamps, because it has its own ID and its witness.
 //!
-//! Releases before 0.4.0 write neither note. If one of them has written `member.json`, the state database that came with
-//! it takes the place of the first note: no file with a stamp may be newer than that database.
+//! Releases before 0.4.0 write neither note. The log judges their files: see [`Stamps::find_leftover`].
 
 use crate::files::{Files, remove_if_exists};
+use crate::log::FoundLog;
 use crate::node::{DataDir, DataDirError, MemberFile, Part};
 use crate::{disk, snapshots};
 use parking_lot::Mutex;
@@ -35,6 +35,13 @@ fn rank(name: &str) -> Option<u64> {
     snapshots::entry_id(name).map(|entry| entry.index).or_else(|| disk::database_number(name))
 }
 
+/// The files that have a rank, with the newest one last.
+fn ranked(names: &[String]) -> Vec<(u64, String)> {
+    let mut files: Vec<_> = names.iter().filter_map(|name| Some((rank(name)?, name.clone()))).collect();
+    files.sort();
+    files
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Stamp {
     directory: u64,
@@ -52,6 +59,20 @@ impl Stamp {
     fn name(&self) -> String {
         format!("{PREFIX}{}-{:016x}", self.file, self.directory)
     }
+}
+
+/// A snapshot or a state database with entries that nothing else in its data directory knows.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{} is ahead of the log, as after a copy was put over the data directory. To go back to that copy, move the data \
+     directory away, and put the copy in its place. If there was no copy, start the member once with the release that it \
+     had before 0.4.0. If you can do neither, move that file away; the member may then lack acknowledged writes",
+    directory.join(name).display()
+)]
+pub struct Leftover {
+    pub(super) part: Part,
+    pub(super) name: String,
+    directory: PathBuf,
 }
 
 /// The stamps of one data directory. All methods block.
@@ -74,20 +95,51 @@ impl Stamps {
         self.parts.lock().iter().try_for_each(|part| part.check(&self.member_file))
     }
 
-    /// The same for a `member.json` of an earlier release. `applied` is the last entry of the state database.
-    pub(crate) fn check_against_database(&self, applied: Option<u64>) -> Result<(), DataDirError> {
-        if self.member_file.contents().directory.is_some() {
-            return Ok(());
-        }
+    /// Finds a file that a start would use, although it is ahead of the log and of `member.json`. `applied` is the last
+    /// entry of the newest state database. Changes nothing.
+    ///
+    /// A copy may have left that file. But an earlier release leaves the same if it is killed while it installs a
+    /// snapshot, so the directory alone does not show which state is the right one.
+    pub(crate) fn find_leftover(
+        &self,
+        log: &FoundLog,
+        applied: Option<u64>,
+    ) -> Result<Option<Leftover>, DataDirError> {
+        // Only the first run counts, because the copy may also have left later segments.
+        let Some(log_end) = log.last_of_first_run() else { return Ok(None) };
+        let highest = self.member_file.contents().highest;
+        let known_entry = Some(log_end).max(highest.get(&Part::Snapshot).copied());
 
         for part in self.parts.lock().iter() {
-            let known = match part.part {
-                Part::State => part.names()?.iter().filter_map(|name| rank(name)).min(),
-                _ => applied,
+            let mut files = ranked(&part.names()?);
+            let Some((number, name)) = files.pop() else { continue };
+
+            let is_leftover = if part.part == Part::State {
+                // A copy brings its own database, so a leftover is never the only one.
+                let is_known = files.is_empty() || Some(&number) <= highest.get(&Part::State);
+                !is_known && applied > known_entry
+            } else {
+                Some(number) > known_entry.max(applied)
             };
-            part.check_none_above(known)?;
+            if is_leftover {
+                return Ok(Some(Leftover { part: part.part, name, directory: part.path.clone() }));
+            }
         }
-        Ok(())
+        Ok(None)
+    }
+
+    /// Notes a snapshot in `member.json` before it gets this name, so that no crash makes it a [`Leftover`].
+    pub(super) fn announce_snapshot(&self, name: &str) {
+        let Some(entry) = snapshots::entry_id(name) else { return };
+        if self.parts.lock().is_empty() {
+            return;
+        }
+
+        let noted = self.member_file.change(|contents| contents.raise_highest(Part::Snapshot, entry.index));
+        if let Err(error) = noted {
+            // A member with a full disk has to write the snapshot after which it can purge its log.
+            tracing::warn!(%error, name, "can't note a new snapshot in member.json");
+        }
     }
 
     /// Removes the stamps of files that are gone. Call it before a file gets its name, because names repeat: an
@@ -118,19 +170,17 @@ impl Stamps {
 
         for part in parts.iter() {
             let names = part.names()?;
-            let ranked = names.iter().filter_map(|name| Some((rank(name)?, name)));
-            let Some((number, file)) = ranked.max() else { continue };
+            let Some((number, file)) = ranked(&names).pop() else { continue };
 
             // `member.json` comes first, so that a crash never leaves a stamp that is ahead of it.
             let directory = self.member_file.contents().directory.unwrap_or_else(rand_of_openraft::random);
             self.member_file.change(|contents| {
                 contents.directory = Some(directory);
-                let highest = contents.highest.entry(part.part).or_default();
-                *highest = number.max(*highest);
+                contents.raise_highest(part.part, number);
             })?;
 
-            if !stamps_in(&names).any(|stamp| stamp.file == *file) {
-                part.add_stamp(&Stamp { directory, file: file.clone() })?;
+            if !stamps_in(&names).any(|stamp| stamp.file == file) {
+                part.add_stamp(&Stamp { directory, file })?;
             }
         }
         Ok(())
@@ -155,15 +205,13 @@ impl StampedPart {
                 return Err(DataDirError::ForeignPart(self.path.clone()));
             }
         }
-        match contents.directory {
-            Some(_) => self.check_none_above(contents.highest.get(&self.part).copied()),
-            None => Ok(()),
-        }
-    }
 
-    /// Fails if a file with a stamp has a higher rank than `known`.
-    fn check_none_above(&self, known: Option<u64>) -> Result<(), DataDirError> {
-        let names = self.names()?;
+        let known = match (contents.directory, self.part) {
+            (Some(_), _) => contents.highest.get(&self.part).copied(),
+            // An earlier release has written `member.json`, and the oldest state database came with that file.
+            (None, Part::State) => ranked(&names).first().map(|(number, _)| *number),
+            (None, _) => return Ok(()),
+        };
         match stamps_in(&names).find(|stamp| names.contains(&stamp.file) && rank(&stamp.file) > known) {
             Some(stamp) => Err(DataDirError::NewerFile(self.path.join(stamp.file))),
             None => Ok(()),
