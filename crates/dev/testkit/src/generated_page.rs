@@ -11,7 +11,7 @@ const UPDATE_VARIABLE: &str = "PINTLE_UPDATE_DOCS";
 /// Asserts that `blocks`, such as headings, paragraphs and tables, follow the marker in the page `name`.
 pub fn assert_current(name: &str, blocks: &[String]) {
     let file = format!("docs/reference/{name}");
-    let stored = fs::read_to_string(in_repository(&file)).unwrap();
+    let stored = fs::read_to_string(pintle_skip::repository().join(&file)).unwrap();
     let Some((introduction, _)) = stored.split_once(MARKER) else {
         panic!("{file} lacks the line {MARKER}");
     };
@@ -22,7 +22,7 @@ pub fn assert_current(name: &str, blocks: &[String]) {
 
 /// Asserts that `page` is the whole content of `file`, whose path begins at the top of the repository.
 pub fn assert_file_current(file: &str, page: &str) {
-    let path = in_repository(file);
+    let path = pintle_skip::repository().join(file);
     let stored = fs::read_to_string(&path).unwrap();
     if page == stored {
         return;
@@ -34,8 +34,4 @@ pub fn assert_file_current(file: &str, page: &str) {
 
     let difference = page.lines().zip(stored.lines()).find(|(expected, found)| expected != found);
     panic!("{file} is outdated; run the command in\n{MARKER}{difference:#?}");
-}
-
-fn in_repository(file: &str) -> String {
-    format!("{}/../../../{file}", env!("CARGO_MANIFEST_DIR"))
 }

@@ -1,16 +1,11 @@
 //! Why a request to a member has failed. Commands choose their hints by the variant, never by the text.
 
 use pintle_raftstore::node::NodeError;
-use pintle_storage::dial::error_chain;
+use pintle_storage::dial::{CONNECTION_HELP, error_chain};
 use std::collections::BTreeSet;
 use std::error::Error as _;
 use std::time::Duration;
 use tonic::Status;
-
-/// Advice after any failed connection. A client without TLS sees only a closed connection or an invalid HTTP/2 frame, so
-/// the error does not tell whether TLS is the cause.
-pub(super) const CONNECTION_HELP: &str = "check --endpoints (scheme and client port of a running member) and --cacert (its CA); \
-    if the member uses TLS, use an https:// endpoint and --cacert; if it requires client certificates, also --cert and --key";
 
 /// Error of a request to one member.
 #[derive(Debug, thiserror::Error)]

@@ -37,6 +37,11 @@ pub enum DialError {
     Http(#[from] hyper::Error),
 }
 
+/// Advice after any failed connection. A client without TLS sees only a closed connection or an invalid HTTP/2 frame, so
+/// the error does not tell whether TLS is the cause.
+pub const CONNECTION_HELP: &str = "check --endpoints (scheme and client port of a running member) and --cacert (its CA); \
+    if the member uses TLS, use an https:// endpoint and --cacert; if it requires client certificates, also --cert and --key";
+
 /// Formats an error and all its sources in one line.
 pub fn error_chain(error: &dyn Error) -> String {
     let mut message = error.to_string();

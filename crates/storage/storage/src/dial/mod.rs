@@ -12,5 +12,5 @@ pub use self::endpoint::{Endpoint, EndpointTarget};
 pub use self::error::{ConfigError, DialError};
 pub use self::transport::{Transport, TransportError};
 pub use connect::{Connector, MemberTls, Socket};
-pub use error::error_chain;
+pub use error::{CONNECTION_HELP, error_chain};
 pub use pintle_tls::ClientFiles as TlsFiles;

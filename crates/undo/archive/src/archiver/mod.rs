@@ -29,6 +29,7 @@ use marks::{Clock, Marks, Offset};
 use parking_lot::Mutex;
 use pintle_retry::{Backoff, Outage};
 use pintle_storage::Storage;
+use pintle_storage::dial::CONNECTION_HELP;
 use session::Session;
 use snapshot::Proposal;
 use std::convert::Infallible;
@@ -46,8 +47,6 @@ const REFUSALS_AT_START_MAX: u32 = 3;
 /// The same for an archiver that has worked, counted since its last segment. Its bucket may be restarting, or its
 /// credentials be renewed.
 const REFUSALS_MAX: u32 = 12;
-const STORAGE_HELP: &str = "check the scheme and port of --endpoints; if the member uses TLS, use an https:// endpoint \
-                            and --cacert; if it requires client certificates, also --cert and --key";
 
 /// Settings of an archiver.
 #[derive(Clone, Copy, Debug)]
@@ -143,7 +142,7 @@ pub fn run(
 fn with_storage_refusal(error: Error) -> Error {
     match error {
         Error::Storage(_) => {
-            Refusal::of_connection(&error.to_string(), STORAGE_HELP).map_or(error, Error::Refused)
+            Refusal::of_connection(&error.to_string(), CONNECTION_HELP).map_or(error, Error::Refused)
         }
         other => other,
     }

@@ -16,11 +16,11 @@ pub use transfer::Transfer;
 use super::args::ConnectionArgs;
 use super::cluster::storage_client;
 use super::print::outln;
-use super::request_error::CONNECTION_HELP;
 use checks::Revisions;
 use pintle_catalog::storage_keys::OverriddenResource;
 use pintle_command::etcd::storage_prefix;
 use pintle_command::failure::{Failure, failed};
+use pintle_storage::dial::CONNECTION_HELP;
 
 /// Flags of `move-resources`.
 #[derive(Clone, Debug, clap::Args)]
