@@ -1,4 +1,4 @@
-//! Real clients and the development server: kubectl, kube-rs, the Python and Node.js clients, and a browser.
+//! Real clients and the development server: kubectl, the Python and Node.js clients, and a browser.
 //! Also servers in other languages that the API server calls, and the commands of the manual.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
@@ -8,7 +8,6 @@ mod called_servers;
 mod charts;
 mod dev;
 mod drill;
-mod kube_rs;
 mod kubectl;
 mod languages;
 mod manual;

@@ -1,4 +1,7 @@
 //! kube-rs, the Rust client: typed objects, typed errors, watches that resume, and an operator.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+#![allow(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
+#![allow(clippy::disallowed_types, reason = "tests read and write documents of any shape")]
 
 mod objects;
 mod operator;
