@@ -46,7 +46,6 @@ pub(super) fn command(flags: &FlagTable) -> Command {
         .term_width(help_width())
         .subcommand_required(true)
         .arg_required_else_help(true)
-        .disable_help_subcommand(true)
         .subcommands(subcommands(flags))
 }
 

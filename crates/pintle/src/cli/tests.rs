@@ -252,3 +252,9 @@ fn completions_have_the_commands_and_flags() {
         }
     }
 }
+
+#[test]
+fn help_is_also_a_command() {
+    assert_eq!(output("pintle help dev"), output("pintle dev --help"));
+    assert_eq!(output("etcdctl help member add"), output("etcdctl member add --help"));
+}

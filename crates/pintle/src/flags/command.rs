@@ -38,7 +38,7 @@ pub(crate) fn command(flags: &FlagTable) -> Command {
 fn argument(flag: &Flag) -> Arg {
     let argument = Arg::new(flag.name)
         .long(flag.name)
-        .value_name(flag.kind.placeholder())
+        .value_name(placeholder(flag))
         .help_heading(format!("{} flags", flag.group))
         .action(ArgAction::Append);
     let argument = match support(flag.name) {
@@ -50,6 +50,15 @@ fn argument(flag: &Flag) -> Arg {
     match flag.kind.alone() {
         Some(value) => argument.num_args(0..=1).require_equals(true).default_missing_value(value),
         None => argument.num_args(1),
+    }
+}
+
+/// The flags of kube-apiserver have no type for paths, but their names tell.
+fn placeholder(flag: &Flag) -> &'static str {
+    match flag.kind.placeholder() {
+        "text" if flag.name.ends_with("file") => "file",
+        "text" if flag.name.ends_with("-dir") => "directory",
+        of_type => of_type,
     }
 }
 
