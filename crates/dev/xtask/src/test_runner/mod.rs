@@ -26,11 +26,12 @@ const CARGO_TEST: [&str; 3] = ["test", "--no-default-features", "--workspace"];
 const TEST_BINARY: &str = "PINTLE_TEST_BINARY";
 
 /// The programs that run longest. They start first, so that the run does not end with one of them alone.
-const LONGEST: [&str; 6] = [
+const LONGEST: [&str; 7] = [
     "tests/operations/main.rs",
     "tests/api/main.rs",
     "tests/clients/main.rs",
     "crates/storage/raftstore/tests/main.rs",
+    "tests/conformance/main.rs",
     "benches/tests/load/main.rs",
     "crates/model/catalog/tests/growth/main.rs",
 ];

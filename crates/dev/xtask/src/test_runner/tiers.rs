@@ -5,7 +5,8 @@ use crate::failure::Failure;
 const QUICK_LIST: &str = "tests/quick.txt";
 
 /// Arguments for cargo that build only the programs with quick tests. Each further program costs compilation time.
-pub(super) const QUICK_PROGRAMS: [&str; 3] = ["--test=api", "--test=operations", "--bin=pintle-conform"];
+pub(super) const QUICK_PROGRAMS: [&str; 5] =
+    ["--test=api", "--test=operations", "--test=integration", "--test=cache", "--bin=pintle-conform"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tier {
@@ -19,6 +20,8 @@ pub(super) enum Tier {
 struct Pattern {
     source: String,
     prefix: String,
+    /// Whether the line begins with `!`, which takes tests out of a module that an earlier line names.
+    is_exception: bool,
     has_matched: bool,
 }
 
@@ -40,7 +43,8 @@ impl QuickList {
             } else {
                 patterns.push(Pattern {
                     source: source.to_owned(),
-                    prefix: line.to_owned(),
+                    prefix: line.trim_start_matches('!').to_owned(),
+                    is_exception: line.starts_with('!'),
                     has_matched: false,
                 });
             }
@@ -61,12 +65,13 @@ impl QuickList {
         names
     }
 
+    /// Returns whether a test is quick. The last line that matches it decides.
     fn note_match(&mut self, source: &str, name: &str) -> bool {
         let found =
-            self.0.iter_mut().find(|pattern| pattern.source == source && name.starts_with(&pattern.prefix));
+            self.0.iter_mut().rfind(|pattern| pattern.source == source && name.starts_with(&pattern.prefix));
         let Some(pattern) = found else { return false };
         pattern.has_matched = true;
-        true
+        !pattern.is_exception
     }
 
     /// Fails if a line has selected nothing. A test that is renamed would otherwise leave the quick tier unnoticed.
@@ -74,7 +79,7 @@ impl QuickList {
         match self.0.iter().find(|pattern| !pattern.has_matched) {
             // Other systems lack some of the tests.
             Some(Pattern { source, prefix, .. }) if cfg!(target_os = "linux") => {
-                Err(Failure::Found(format!("{prefix:?} adds no test of {source}; update {QUICK_LIST}")))
+                Err(Failure::Found(format!("{prefix:?} names no test of {source}; update {QUICK_LIST}")))
             }
             _ => Ok(()),
         }
@@ -87,8 +92,8 @@ mod tests {
 
     #[test]
     fn each_test_is_in_exactly_one_tier() {
-        let mut list = QuickList::parse("# A comment.\n[a.rs]\nmemory::\n\n[b.rs]\netcd::");
-        let all = ["memory::puts", "etcd::puts", "peers::memory::puts"].map(String::from);
+        let mut list = QuickList::parse("# A comment.\n[a.rs]\nmemory::\n!memory::slow\n\n[b.rs]\netcd::");
+        let all = ["memory::puts", "memory::slow", "etcd::puts", "peers::memory::puts"].map(String::from);
 
         assert_eq!(list.select(Tier::Quick, "a.rs", all.to_vec()), all[..1]);
         assert_eq!(list.select(Tier::Second, "a.rs", all.to_vec()), all[1..]);
@@ -102,6 +107,6 @@ mod tests {
         list.select(Tier::Quick, "a.rs", vec!["etcd::puts".to_owned()]);
 
         let error = list.check_all_matched().unwrap_err();
-        assert!(error.to_string().starts_with("\"renamed::\" adds no test"), "{error}");
+        assert!(error.to_string().starts_with("\"renamed::\" names no test"), "{error}");
     }
 }
