@@ -49,6 +49,24 @@ pub(crate) fn run(command: &mut Command) -> Outcome {
     if status.success() { Ok(()) } else { Err(failure(command, format!("failed: {status}"))) }
 }
 
+/// Runs a command on the CPU time that other programs leave. Its output is printed in one piece when it ends.
+///
+/// # Errors
+/// Same as [`run`]. The error has the output.
+pub(crate) fn run_in_background(command: &Command) -> Outcome {
+    let mut nice = Command::new("nice");
+    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
+    nice.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+
+    let output = output(&mut nice)?;
+    let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    if !output.status.success() {
+        return Err(failure(command, format!("failed: {}\n{printed}", output.status)));
+    }
+    print!("{printed}");
+    Ok(())
+}
+
 /// Runs a command and captures its output. The exit status is not checked.
 ///
 /// # Errors

@@ -34,6 +34,29 @@ impl Stages {
         outcome.map_err(|source| Failure::Stage { stage, advice, source: Box::new(source) })
     }
 
+    /// Runs two series of stages at the same time, and waits for both.
+    ///
+    /// # Errors
+    /// The error of `foreground`, or else that of `background`. The table shows both.
+    pub(crate) fn run_together(
+        &mut self,
+        foreground: fn(&mut Stages) -> Outcome,
+        background: fn(&mut Stages) -> Outcome,
+    ) -> Outcome {
+        let mut background_stages = Stages::default();
+        let outcome = std::thread::scope(|scope| {
+            let thread = scope.spawn(|| background(&mut background_stages));
+            let foreground_outcome = foreground(self);
+            let background_outcome = thread.join().expect("a stage does not panic");
+            foreground_outcome.and(background_outcome)
+        });
+
+        for (stage, took, result) in background_stages.0 {
+            self.0.push((stage, took, format!("{result}, in the background")));
+        }
+        outcome
+    }
+
     /// Table of durations.
     pub(crate) fn table(&self) -> String {
         let line = |(stage, took, result): &(&str, Duration, String)| {
@@ -51,6 +74,18 @@ fn now() -> Instant {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failure_in_the_background_fails_the_run() {
+        let mut stages = Stages::default();
+        let outcome = stages.run_together(
+            |stages| stages.run("tests", "", || Ok(())),
+            |stages| stages.run("model", "", || Err(Failure::Found("a violation".into()))),
+        );
+
+        assert!(outcome.unwrap_err().to_string().starts_with("stage model failed"));
+        assert!(stages.table().ends_with("FAILED, in the background\n"));
+    }
 
     #[test]
     fn error_contains_stage_and_hint() {

@@ -1,9 +1,11 @@
 //! `cargo verify`: the checks of CI, except `.ci/lint` and `cargo cluster`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > rustdoc > catalog > wire > tests > all tests
-//!        > model > simulate > chaos > soak > benchmarks > instructions       stops at the first failure
+//! format > features > lint and build > catalog > wire > tests > all tests        > chaos > soak > benchmarks > instructions
+//!                                            in the background: model > simulate > rustdoc
 //! ```
+//!
+//! Tests of real processes often wait for timers. The stages that no clock affects use the cores meanwhile.
 
 use crate::Outcome;
 use crate::benchmarks;
@@ -16,6 +18,22 @@ use crate::soak;
 use crate::stages::Stages;
 use std::collections::BTreeSet;
 use std::process::Command;
+
+/// Flags of the short simulations. One without `--seed` has new seeds each time, and prints them.
+const SIMULATIONS: [&str; 5] = [
+    // A fixed virtual time, in which storage is compacted seven times. This run also judges memory.
+    "--soak=0.6 --members=1 --seed=1 --minutes=60",
+    "--seeds=4 --threads=2 --minutes=60",
+    // Four times each kind of damage in each kind of file. The seed is fixed, so that a fault that these cases find is
+    // found each time.
+    "--damage=196 --seed=3000 --threads=2",
+    // Each mishap in each size of cluster.
+    "--mishaps --seed=0 --seeds=45 --threads=2 --minutes=60",
+    // This run goes on after its time until it has observed each guarantee.
+    "--api-servers=2 --fault-seconds=4 --threads=2 --minutes=0.25",
+];
+
+const TEST_ADVICE: &str = "run the failed test alone: `cargo tests NAME`";
 
 /// Flags of `cargo verify`.
 #[derive(clap::Args, Default)]
@@ -43,40 +61,35 @@ fn verify(stages: &mut Stages) -> Outcome {
 
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
-    stages.run("rustdoc", "fix the doc comment that the warning names", rustdoc)?;
     stages.run("catalog", "run `cargo catalog CHECKOUT...` and commit what it writes", catalog::verify)?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
 
-    let advice = "run the failed test alone: `cargo tests NAME`";
-    stages.run("tests", advice, || program::run(linting(&mut cargo(&["tests"]))))?;
-    stages.run("all tests", advice, || program::run(linting(&mut cargo(&["tests", "--all"]))))?;
+    stages.run("tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests"]))))?;
+    stages.run_together(all_tests, model_and_simulations)?;
+    // rustdoc can't begin earlier: it locks the target directory, in which some tests build programs.
+    stages.run_together(workloads, |stages| {
+        stages.run("rustdoc", "fix the doc comment that the warning names", rustdoc)
+    })
+}
 
+fn all_tests(stages: &mut Stages) -> Outcome {
+    stages.run("all tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--all"]))))
+}
+
+fn model_and_simulations(stages: &mut Stages) -> Outcome {
     stages.run("model", "follow the printed steps in `decide`", || {
-        program::run(&mut Command::new(program::built("pintle-model")?))
+        program::run_in_background(&Command::new(program::built("pintle-model")?))
     })?;
-
-    // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
         let simulation = program::built("pintle-simulation")?;
-        let short = ["--minutes", "0.25", "--threads", "2"];
+        for flags in SIMULATIONS {
+            program::run_in_background(Command::new(&simulation).args(flags.split(' ')))?;
+        }
+        Ok(())
+    })
+}
 
-        program::run(Command::new(&simulation).args(short))?;
-        // Four times each kind of damage in each kind of file. The seed is fixed, so that a fault that these cases find
-        // is found each time.
-        program::run(Command::new(&simulation).args([
-            "--damage",
-            "196",
-            "--seed",
-            "3000",
-            "--threads",
-            "2",
-        ]))?;
-        // Each mishap in each size of cluster.
-        let mishaps = ["--mishaps", "--seed", "0", "--seeds", "45", "--minutes", "60", "--threads", "2"];
-        program::run(Command::new(&simulation).args(mishaps))?;
-        let with_apiservers = ["--api-servers", "2", "--fault-seconds", "4"];
-        program::run(Command::new(&simulation).args(short).args(with_apiservers))
-    })?;
+fn workloads(stages: &mut Stages) -> Outcome {
     stages.run("chaos", "run the printed command again with the printed `--seed`", chaos::run_briefly)?;
     stages.run("soak", "see docs/operations/soak-test.md", soak::run_briefly)?;
     stages.run("benchmarks", "run the printed command", benchmarks::run_briefly)?;
@@ -88,7 +101,7 @@ fn rustdoc() -> Outcome {
     let mut command =
         cargo(&["doc", "--quiet", "--no-default-features", "--workspace", "--no-deps", "--keep-going"]);
     // With the `--cfg`, rustdoc reads the same code as the compiler: see .cargo/config.toml.
-    program::run(command.env("RUSTDOCFLAGS", "--deny warnings --cfg tokio_unstable"))
+    program::run_in_background(command.env("RUSTDOCFLAGS", "--deny warnings --cfg tokio_unstable"))
 }
 
 /// Checks that dev-dependencies add no features to other packages, which `cargo dev` and the tests would each compile.
