@@ -111,7 +111,9 @@ fn check_parts(
     restore_guard::check(directory.own_path())?;
     let stamps = Stamps::new(directory, Arc::clone(member_file));
     stamps.check()?;
-    if let Some(leftover) = stamps.find_leftover(log, applied.map(|entry| entry.index))? {
+    if let Some(leftover) = stamps.find_leftover(log, applied.map(|entry| entry.index))?
+        && leftover.ahead_through.is_some()
+    {
         return Err(DataDirError::Leftover(leftover));
     }
     match raft::are_of_one_log(log.votes()) {

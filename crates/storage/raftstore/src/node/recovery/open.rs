@@ -153,19 +153,24 @@ impl Recovery {
         }
     }
 
-    /// A healthy majority has the right state, whatever has left the file. Without one, only the operator knows.
+    /// Sets the file aside if the log or another member has its entries. Otherwise only the operator knows whether
+    /// those entries are wanted.
     async fn set_leftover_aside(&self, storage: &Storage, leftover: Leftover) -> Result<(), StartError> {
-        if self.is_sole_member(None) {
-            return Err(DataDirError::Leftover(leftover).into());
+        if let Some(last_entry) = leftover.ahead_through {
+            if self.is_sole_member(None) {
+                return Err(DataDirError::Leftover(leftover).into());
+            }
+
+            let facts = self.facts();
+            let survey = self.survey(Vec::new(), Confirm::Always).await;
+            self.check_still_member(&survey)?;
+            // A healthy majority that lacks the entries was itself taken back to a copy.
+            if survey.last_entry(&facts).index < last_entry && !survey.has_healthy_majority(&facts) {
+                return Err(StartError::Waiting(format!("no healthy majority responds, and {leftover}")));
+            }
         }
 
-        let survey = self.survey(Vec::new(), Confirm::Always).await;
-        self.check_still_member(&survey)?;
-        if !survey.has_healthy_majority(&self.facts()) {
-            return Err(StartError::Waiting(format!("no healthy majority responds, and {leftover}")));
-        }
-
-        tracing::warn!(file = leftover.name, "setting aside a file that is ahead of the log");
+        tracing::warn!(file = leftover.name, "setting aside a file that member.json does not know");
         let storage = storage.clone();
         // The fence would stamp the next snapshot, which may be a leftover, too.
         let unfenced_snapshots = self.data_dir.snapshot_files()?;

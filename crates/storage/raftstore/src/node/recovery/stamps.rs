@@ -61,7 +61,7 @@ impl Stamp {
     }
 }
 
-/// A snapshot or a state database with entries that nothing else in its data directory knows.
+/// A snapshot or a state database that may be of another history than the rest of its data directory.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{} is ahead of the log, as after a copy was put over the data directory. To go back to that copy, move the data \
@@ -72,6 +72,8 @@ impl Stamp {
 pub struct Leftover {
     pub(super) part: Part,
     pub(super) name: String,
+    /// Its last entry, if that is ahead of the log. `None` if the other files reach as far as this one.
+    pub(crate) ahead_through: Option<u64>,
     directory: PathBuf,
 }
 
@@ -95,8 +97,8 @@ impl Stamps {
         self.parts.lock().iter().try_for_each(|part| part.check(&self.member_file))
     }
 
-    /// Finds a file that a start would use, although it is ahead of the log and of `member.json`. `applied` is the last
-    /// entry of the newest state database. Changes nothing.
+    /// Finds a file that a start would prefer to the older ones, although `member.json` does not know it. `applied` is
+    /// the last entry of the newest state database. Changes nothing.
     ///
     /// A copy may have left that file. But an earlier release leaves the same if it is killed while it installs a
     /// snapshot, so the directory alone does not show which state is the right one.
@@ -114,15 +116,20 @@ impl Stamps {
             let mut files = ranked(&part.names()?);
             let Some((number, name)) = files.pop() else { continue };
 
-            let is_leftover = if part.part == Part::State {
+            let (last_entry, is_known) = if part.part == Part::State {
                 // A copy brings its own database, so a leftover is never the only one.
-                let is_known = files.is_empty() || Some(&number) <= highest.get(&Part::State);
-                !is_known && applied > known_entry
+                (applied, files.is_empty() || Some(&number) <= highest.get(&Part::State))
             } else {
-                Some(number) > known_entry.max(applied)
+                (Some(number), Some(number) <= known_entry.max(applied))
             };
-            if is_leftover {
-                return Ok(Some(Leftover { part: part.part, name, directory: part.path.clone() }));
+            if last_entry.is_some() && !is_known {
+                let ahead_through = if last_entry > known_entry { last_entry } else { None };
+                return Ok(Some(Leftover {
+                    part: part.part,
+                    name,
+                    ahead_through,
+                    directory: part.path.clone(),
+                }));
             }
         }
         Ok(None)
