@@ -61,6 +61,24 @@ async fn policy_that_ignores_failures_is_not_skipped_for_the_limit_of_steps() {
 }
 
 #[tokio::test]
+async fn parameters_come_from_the_namespace_that_the_binding_names() {
+    let mut cluster = start(&[]).await;
+    for namespace in ["default", "kube-public"] {
+        cluster.ok("POST", &format!("/api/v1/namespaces/{namespace}/configmaps"), &named("limits")).await;
+    }
+    let spec = json!({
+        "paramKind": {"apiVersion": "v1", "kind": "ConfigMap"},
+        "validations": [{"expression": "false", "messageExpression": "string(params.metadata.namespace)"}],
+    });
+    policy(&mut cluster, "validating", "deployments", &spec).await;
+    let reference = json!({"name": "limits", "namespace": "kube-public", "parameterNotFoundAction": "Deny"});
+    bind(&mut cluster, "validating", &json!({"validationActions": ["Deny"], "paramRef": reference})).await;
+
+    let error = cluster.error(422, "POST", DEPLOYMENTS, &deployment("d", &json!({}))).await;
+    assert!(error.ends_with("denied request: kube-public"), "{error}");
+}
+
+#[tokio::test]
 async fn variable_that_fails_is_not_missing() {
     let mut cluster = start(&[]).await;
     let spec = json!({

@@ -153,6 +153,13 @@ async fn claim_stays_while_a_pod_on_a_node_uses_it() {
     cluster.server.until(&format!("{claims}/unused"), 404).await;
     assert_eq!(cluster.names(claims).await, ["used"]);
 
+    // The Pod does not use a claim of that name in another namespace.
+    let elsewhere = "/api/v1/namespaces/kube-public/persistentvolumeclaims";
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    create(&mut cluster, elsewhere, json!({"name": "used"}), spec).await;
+    cluster.ok("DELETE", &format!("{elsewhere}/used"), "").await;
+    cluster.server.until(&format!("{elsewhere}/used"), 404).await;
+
     cluster.ok("DELETE", &format!("{PODS}/p?gracePeriodSeconds=0"), "").await;
     cluster.server.until(&format!("{claims}/used"), 404).await;
 }

@@ -412,6 +412,14 @@ mod tests {
     }
 
     #[test]
+    fn stateful_set_holds_data_if_its_claims_are_deleted_with_it() {
+        let deleting = r#"{"kind":"StatefulSet","spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":"Delete"}}}"#;
+
+        assert!(holds_data(&former(deleting)));
+        assert!(!holds_data(&former(&deleting.replace(r#""Delete""#, r#""Retain""#))));
+    }
+
+    #[test]
     fn namespace_is_continued_only_by_its_own_undelete() {
         let first = former(r#"{"kind":"Namespace","metadata":{"uid":"1"}}"#);
         let mut undeleted = Former { object: for_create(&first, false), ..first.clone() };

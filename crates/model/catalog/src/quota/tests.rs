@@ -41,6 +41,16 @@ fn pods_use_the_maximum_of_their_phases_and_their_overhead() {
 }
 
 #[test]
+fn terminating_pod_counts_until_its_grace_period_has_ended() {
+    let pod = r#"{"metadata":{"deletionTimestamp":"1970-01-01T00:01:00Z","deletionGracePeriodSeconds":30}}"#;
+    let pod = change("", "pods", pod, None);
+
+    for (now, is_counted) in [(31, true), (90, true), (91, false)] {
+        assert_eq!(pod.evaluator.usage(&pod.object, now).contains_key("pods"), is_counted, "at {now}");
+    }
+}
+
+#[test]
 fn updates_pay_the_increase_and_status_is_never_rejected() {
     let claim =
         |size: &str| json_text!({"spec": {"resources": {"requests": {"storage": quoted!("{size}")}}}});
