@@ -54,7 +54,7 @@ enum Task {
     Profile(package::profile::Args),
     /// Check that this commit can be released, and build its packages; publishes nothing
     Release(package::Args),
-    /// Run the quick tests of the real program, which need only Rust and a C compiler
+    /// Run the quick tests, which need only Rust and a C compiler
     #[command(override_usage = "cargo tests [--all | --second-tier | ARGUMENTS...]")]
     Tests(test_runner::Args),
     /// List what changed between two checkouts of Kubernetes, beside our code that follows it

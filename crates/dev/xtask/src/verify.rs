@@ -16,6 +16,7 @@ use crate::generated;
 use crate::program::{self, cargo, linting};
 use crate::soak;
 use crate::stages::Stages;
+use crate::test_runner::QUICK_BUILDS;
 use std::collections::BTreeSet;
 use std::process::Command;
 
@@ -57,7 +58,7 @@ pub(crate) fn run() -> Outcome {
 fn verify(stages: &mut Stages) -> Outcome {
     let check_format = || program::run(&mut cargo(&["fmt", "--all", "--check"]));
     stages.run("format", "run `cargo fmt --all`", check_format)?;
-    stages.run("features", "name the missing features in tests/Cargo.toml", features)?;
+    stages.run("features", "name the missing features in tests/features/Cargo.toml", features)?;
 
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
@@ -104,23 +105,26 @@ fn rustdoc() -> Outcome {
     program::run_in_background(command.env("RUSTDOCFLAGS", "--deny warnings --cfg tokio_unstable"))
 }
 
-/// Checks that dev-dependencies add no features to other packages, which `cargo dev` and the tests would each compile.
+/// Checks that `cargo dev` and the quick tests select the same features as all tests. Otherwise each would compile the
+/// packages again.
 fn features() -> Outcome {
-    let tree = |edges| {
-        let mut command = cargo(&["tree", "--workspace", "--prefix", "none", "--format", "{p} {f}"]);
-        let output = program::output(command.args(["--no-default-features", "--edges", edges]))?;
-        if !output.status.success() {
-            return Err(program::failure(&command, String::from_utf8_lossy(&output.stderr)));
-        }
-        // The mark follows a package that was printed before.
-        let text = String::from_utf8_lossy(&output.stdout).replace(" (*)", "");
-        Ok(text.lines().map(str::to_owned).collect::<BTreeSet<_>>())
-    };
+    let workspace = ["--workspace".to_owned()];
+    let of_all_tests = packages_with_features(&workspace, "normal,build,dev")?;
+    let mut of_others = packages_with_features(&workspace, "normal,build")?;
+    for build in &QUICK_BUILDS {
+        of_others.extend(packages_with_features(&build.package_arguments(), "normal,build,dev")?);
+    }
 
-    let with_tests = tree("normal,build,dev")?;
-    let different: Vec<_> = tree("normal,build")?.difference(&with_tests).cloned().collect();
+    let different: Vec<_> = of_others.difference(&of_all_tests).cloned().collect();
     if different.is_empty() {
         return Ok(());
     }
     Err(Failure::Found(format!("the tests select more features than these:\n{}", different.join("\n"))))
+}
+
+fn packages_with_features(selection: &[String], edges: &str) -> Result<BTreeSet<String>, Failure> {
+    let mut command = cargo(&["tree", "--no-default-features", "--prefix", "none", "--format", "{p} {f}"]);
+    let text = program::printed(command.args(selection).args(["--edges", edges]))?;
+    // The mark follows a package that was printed before.
+    Ok(text.replace(" (*)", "").lines().map(|line| line.trim_end().to_owned()).collect())
 }

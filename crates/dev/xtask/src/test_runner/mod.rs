@@ -17,7 +17,9 @@ use progress::Progress;
 use std::process::Command;
 use summary::Summary;
 use test_program::{Finished, run_with_log};
-use tiers::{QUICK_PROGRAMS, QuickList, Tier};
+use tiers::{QuickList, Tier};
+
+pub(crate) use tiers::QUICK_BUILDS;
 
 /// Arguments for cargo. With the features of the whole workspace, the tests share their build with `cargo dev`.
 const CARGO_TEST: [&str; 3] = ["test", "--no-default-features", "--workspace"];
@@ -103,14 +105,20 @@ fn run_tier(tier: Tier) -> Result<Vec<Finished>, Failure> {
 
 /// Builds the test programs of a tier.
 fn build(tier: Tier) -> Result<Vec<Job>, Failure> {
-    let mut cargo_test = cargo(&CARGO_TEST);
+    let mut programs = Vec::new();
     if tier == Tier::Quick {
-        cargo_test.args(QUICK_PROGRAMS);
+        for build in &QUICK_BUILDS {
+            let mut cargo_test = cargo(&["test", "--no-default-features"]);
+            cargo_test.args(build.package_arguments()).args(build.targets);
+            programs.extend(test_program::build(cargo_test)?);
+        }
+    } else {
+        programs = test_program::build(cargo(&CARGO_TEST))?;
     }
 
     let mut quick_list = QuickList::read()?;
     let mut jobs = Vec::new();
-    for program in test_program::build(cargo_test)? {
+    for program in programs {
         let names = quick_list.select(tier, &program.source, program.list()?);
         if !names.is_empty() {
             jobs.push(Job {

@@ -4,9 +4,37 @@ use crate::failure::Failure;
 
 const QUICK_LIST: &str = "tests/quick.txt";
 
-/// Arguments for cargo that build only the programs with quick tests. Each further program costs compilation time.
-pub(super) const QUICK_PROGRAMS: [&str; 5] =
-    ["--test=api", "--test=operations", "--test=integration", "--test=cache", "--bin=pintle-conform"];
+/// Test programs that one call of cargo builds. Cargo selects the same targets in all packages of a call.
+pub(crate) struct QuickBuild {
+    packages: &'static [&'static str],
+    pub(super) targets: &'static [&'static str],
+}
+
+/// The programs with quick tests. Each further one costs compilation time.
+pub(crate) const QUICK_BUILDS: [QuickBuild; 2] = [
+    QuickBuild {
+        packages: &["tests", "raftstore", "watchcache"],
+        targets: &[
+            "--test=api",
+            "--test=operations",
+            "--bin=pintle-conform",
+            "--test=integration",
+            "--test=cache",
+        ],
+    },
+    QuickBuild {
+        packages: &["admission", "audit", "auth", "catalog", "encryption", "flowcontrol", "tools"],
+        targets: &["--lib"],
+    },
+];
+
+impl QuickBuild {
+    /// Arguments for cargo. With `pintle-features`, it reuses the build of `cargo dev`.
+    pub(crate) fn package_arguments(&self) -> Vec<String> {
+        let names = self.packages.iter().chain(&["features"]);
+        names.map(|name| format!("--package=pintle-{name}")).collect()
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tier {
@@ -43,7 +71,7 @@ impl QuickList {
             } else {
                 patterns.push(Pattern {
                     source: source.to_owned(),
-                    prefix: line.trim_start_matches('!').to_owned(),
+                    prefix: line.trim_start_matches(['!', '*']).to_owned(),
                     is_exception: line.starts_with('!'),
                     has_matched: false,
                 });
