@@ -259,11 +259,11 @@ async fn a_copy_of_a_longer_history_is_refused_only_while_a_file_of_the_other_hi
     copy_directory(&copy, &directory);
     assert_refused(&directory, "state-2 is newer than").await;
 
-    // Without stamps, the start sets the second database aside by itself.
     let unstamped = machine.path("unstamped");
     copy_directory(&directory, &unstamped);
     remove_stamps(&unstamped);
-    assert_serves(&unstamped, "copied").await;
+    let error = start(&unstamped).await.map(drop).unwrap_err().to_string();
+    assert!(error.contains("state-2 does not fit"), "{error}");
 
     fs::remove_dir_all(directory.join("state/state-2")).unwrap();
     assert_serves(&directory, "copied").await;
@@ -315,7 +315,7 @@ async fn the_copy_of_an_earlier_release_is_refused_over_later_files_but_a_downgr
 
     copy_directory(&copy, &directory);
     let error = start(&directory).await.map(drop).unwrap_err().to_string();
-    assert!(error.contains("snapshot is ahead of the log"), "{error}");
+    assert!(error.contains("snapshot does not fit"), "{error}");
 }
 
 /// Leaves the files as releases before 0.4.0 write them.
@@ -357,7 +357,7 @@ async fn a_copy_over_later_files_of_an_earlier_release_is_refused() {
             // The first attempt must not make the second one accept the file.
             for _ in 0..2 {
                 let error = start(directory.path()).await.map(drop).expect_err(later_file).to_string();
-                assert!(error.contains("is ahead of the log"), "{later_file}, {copy_release}: {error}");
+                assert!(error.contains("does not fit"), "{later_file}, {copy_release}: {error}");
             }
         }
     }
@@ -365,7 +365,7 @@ async fn a_copy_over_later_files_of_an_earlier_release_is_refused() {
 
 /// An earlier release leaves such a snapshot if it is killed while it installs that snapshot.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_ahead_of_the_log_needs_no_operator_if_another_member_has_its_entries() {
+async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority() {
     let mut members = Members::start(3).await;
     let leader = members.leader().await;
     let follower = (leader + 1) % 3;
@@ -379,7 +379,6 @@ async fn a_snapshot_ahead_of_the_log_needs_no_operator_if_another_member_has_its
         fs::copy(members.path(leader).join(&file), members.path(follower).join(&file)).unwrap();
     }
 
-    members.stop((leader + 2) % 3).await;
     members.restart(follower).await;
     let read = eventually!(members.node(follower).range(&get("key")).await).await;
     assert_eq!(read.kvs[0].value, "latest");

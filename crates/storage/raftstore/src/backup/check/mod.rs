@@ -86,7 +86,7 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     let expected_start = match identity {
         Some(_) => match check_parts(&directory, &member_file, &log, checker.found.state.flatten()) {
             Ok(()) => checker.found.expected_start_with(&mut log, &member_file.contents()),
-            Err(DataDirError::Leftover(leftover)) if !has_no_peers(&member_file.contents(), None, true) => {
+            Err(DataDirError::Leftover(leftover)) if leftover.is_ahead && !has_no_peers(&member_file.contents(), None, true) => {
 Ok(ExpectedStart::NeedsOthers(leftover.to_string()))
 }
 Err(refusal) => Ok(ExpectedStart::Fails(refusal.to_string())),
@@ -111,9 +111,7 @@ fn check_parts(
     restore_guard::check(directory.own_path())?;
     let stamps = Stamps::new(directory, Arc::clone(member_file));
     stamps.check()?;
-    if let Some(leftover) = stamps.find_leftover(log, applied.map(|entry| entry.index))?
-        && leftover.ahead_through.is_some()
-    {
+    if let Some(leftover) = stamps.find_leftover(log, applied.map(|entry| entry.index))? {
         return Err(DataDirError::Leftover(leftover));
     }
     match raft::are_of_one_log(log.votes()) {

@@ -153,24 +153,20 @@ impl Recovery {
         }
     }
 
-    /// Sets the file aside if the log or another member has its entries. Otherwise only the operator knows whether
-    /// those entries are wanted.
+    /// A healthy majority has the right entries after the end of the log. In all other cases, only the operator knows
+    /// which files are wanted.
     async fn set_leftover_aside(&self, storage: &Storage, leftover: Leftover) -> Result<(), StartError> {
-        if let Some(last_entry) = leftover.ahead_through {
-            if self.is_sole_member(None) {
-                return Err(DataDirError::Leftover(leftover).into());
-            }
-
-            let facts = self.facts();
-            let survey = self.survey(Vec::new(), Confirm::Always).await;
-            self.check_still_member(&survey)?;
-            // A healthy majority that lacks the entries was itself taken back to a copy.
-            if survey.last_entry(&facts).index < last_entry && !survey.has_healthy_majority(&facts) {
-                return Err(StartError::Waiting(format!("no healthy majority responds, and {leftover}")));
-            }
+        if self.is_sole_member(None) || !leftover.is_ahead {
+            return Err(DataDirError::Leftover(leftover).into());
         }
 
-        tracing::warn!(file = leftover.name, "setting aside a file that member.json does not know");
+        let survey = self.survey(Vec::new(), Confirm::Always).await;
+        self.check_still_member(&survey)?;
+        if !survey.has_healthy_majority(&self.facts()) {
+            return Err(StartError::Waiting(format!("no healthy majority responds, and {leftover}")));
+        }
+
+        tracing::warn!(file = leftover.name, "setting aside a file that is ahead of the log");
         let storage = storage.clone();
         // The fence would stamp the next snapshot, which may be a leftover, too.
         let unfenced_snapshots = self.data_dir.snapshot_files()?;

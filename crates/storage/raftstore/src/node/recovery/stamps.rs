@@ -64,16 +64,16 @@ impl Stamp {
 /// A snapshot or a state database that may be of another history than the rest of its data directory.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{} is ahead of the log, as after a copy was put over the data directory. To go back to that copy, move the data \
-     directory away, and put the copy in its place. If there was no copy, start the member once with the release that it \
-     had before 0.4.0. If you can do neither, move that file away; the member may then lack acknowledged writes",
+    "{} does not fit the other files, as after a copy was put over the data directory. To go back to that copy, move the \
+     data directory away, and put the copy in its place. If there was no copy, start the member once with the release \
+     that it had before 0.4.0",
     directory.join(name).display()
 )]
 pub struct Leftover {
     pub(super) part: Part,
     pub(super) name: String,
-    /// Its last entry, if that is ahead of the log. `None` if the other files reach as far as this one.
-    pub(crate) ahead_through: Option<u64>,
+    /// Whether it has entries after the end of the log. If not, the older file may as well be the wrong one.
+    pub(crate) is_ahead: bool,
     directory: PathBuf,
 }
 
@@ -122,14 +122,11 @@ impl Stamps {
             } else {
                 (Some(number), Some(number) <= known_entry.max(applied))
             };
-            if last_entry.is_some() && !is_known {
-                let ahead_through = if last_entry > known_entry { last_entry } else { None };
-                return Ok(Some(Leftover {
-                    part: part.part,
-                    name,
-                    ahead_through,
-                    directory: part.path.clone(),
-                }));
+            let is_ahead = last_entry > known_entry;
+            // A crash during a defragmentation leaves two databases that the log covers. A clean stop hardly ever does.
+            let is_unexplained = is_ahead || (log.was_closed() && last_entry.is_some());
+            if !is_known && is_unexplained {
+                return Ok(Some(Leftover { part: part.part, name, is_ahead, directory: part.path.clone() }));
             }
         }
         Ok(None)
