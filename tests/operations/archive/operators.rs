@@ -191,6 +191,6 @@ async fn wrong_scheme_or_port_of_storage_ends_the_archiver() {
     let flags = ["--dial-timeout=300ms", "--command-timeout=300ms"];
     for endpoint in [plan.clients[0].replace("http:", "https:"), plan.peers[0].clone()] {
         let (code, log) = archive.start(&[endpoint], &flags, directory.path().join("log")).ended().await;
-        assert!(code == Some(1) && log.contains("scheme and port of --endpoints"), "{code:?}: {log}");
+        assert!(code == Some(1) && log.contains("--endpoints (scheme and client port"), "{code:?}: {log}");
     }
 }
