@@ -83,13 +83,14 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     checker.state(&directory, scratch, progress)?;
 
     let identity = member_file.identity();
+    let has_peers = !has_no_peers(&member_file.contents(), None, true);
     let expected_start = match identity {
         Some(_) => match check_parts(&directory, &member_file, &log, checker.found.state.flatten()) {
             Ok(()) => checker.found.expected_start_with(&mut log, &member_file.contents()),
-            Err(DataDirError::Leftover(leftover)) if leftover.is_ahead && !has_no_peers(&member_file.contents(), None, true) => {
-Ok(ExpectedStart::NeedsOthers(leftover.to_string()))
-}
-Err(refusal) => Ok(ExpectedStart::Fails(refusal.to_string())),
+            Err(DataDirError::Leftover(leftover)) if leftover.is_ahead && has_peers => {
+                Ok(ExpectedStart::NeedsOthers(leftover.to_string()))
+            }
+            Err(refusal) => Ok(ExpectedStart::Fails(refusal.to_string())),
         },
         None => Ok(ExpectedStart::Fails(
             "the identity of the member can't be read; put member.json back, or move all files away so that the member \
