@@ -383,3 +383,29 @@ async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority
     let read = eventually!(members.node(follower).range(&get("key")).await).await;
     assert_eq!(read.kvs[0].value, "latest");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_resort_of_each_error_leads_to_the_data_of_the_copy() {
+    let directory = TempDir::new().unwrap();
+    let copy = TempDir::new().unwrap();
+    write_with_snapshot(directory.path(), "earlier").await;
+    copy_directory(directory.path(), copy.path());
+
+    let node = start(directory.path()).await.unwrap();
+    eventually!(node.put(put("key", "later")).await).await;
+    node.snapshot_now().await.unwrap();
+    node.store().defragment().unwrap();
+    node.stop().await;
+    drop(node);
+    copy_directory(copy.path(), directory.path());
+
+    assert_refused(directory.path(), "remove the files `.stamp-*`").await;
+    remove_stamps(directory.path());
+    for name in ["first-leftover", "second-leftover"] {
+        let error = start(directory.path()).await.map(drop).unwrap_err().to_string();
+        assert!(error.contains("move that file out of"), "{error}");
+        let path = error.split(' ').find(|word| word.starts_with('/')).unwrap();
+        fs::rename(path, copy.path().join(name)).unwrap();
+    }
+    assert_serves(directory.path(), "earlier").await;
+}

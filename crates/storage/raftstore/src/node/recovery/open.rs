@@ -168,13 +168,19 @@ impl Recovery {
 
         tracing::warn!(file = leftover.name, "setting aside a file that is ahead of the log");
         let storage = storage.clone();
-        // The fence would stamp the next snapshot, which may be a leftover, too.
+        // The fence would stamp the next snapshot, which may be a leftover, too. So only its check of the owner applies.
         let unfenced_snapshots = self.data_dir.snapshot_files()?;
-        let set_aside = move || match leftover.part {
-            Part::State => storage.volume.set_aside().map(drop).map_err(store::OpenError::from),
-            _ => snapshots::set_aside(&*unfenced_snapshots, &leftover.name).map_err(store::OpenError::from),
-        };
-        Ok(blocking(set_aside).await??)
+        blocking(move || {
+            let path = storage.data_dir.path();
+            storage.member_file.check_owner().map_err(|source| DataDirError::Io { path, source })?;
+            if leftover.part == Part::State {
+                storage.volume.set_aside().map_err(store::OpenError::from)?;
+            } else {
+                snapshots::set_aside(&*unfenced_snapshots, &leftover.name).map_err(store::OpenError::from)?;
+            }
+            Ok(())
+        })
+        .await?
     }
 
     /// Returns what is missing, and describes the missing entries for an operator.

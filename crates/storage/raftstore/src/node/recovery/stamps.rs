@@ -65,8 +65,9 @@ impl Stamp {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{} does not fit the other files, as after a copy was put over the data directory. To go back to that copy, move the \
-     data directory away, and put the copy in its place. If there was no copy, start the member once with the release \
-     that it had before 0.4.0",
+     data directory away, and put the copy in its place. If there was no copy, and a release before 0.4.0 has used the \
+     directory last, start that release once. If you have nothing better than this directory, move that file out of it \
+     and keep it; the member may then lack acknowledged writes",
     directory.join(name).display()
 )]
 pub struct Leftover {
