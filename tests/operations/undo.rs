@@ -409,6 +409,23 @@ async fn revert_keeps_a_later_deletion_by_somebody_else() {
 }
 
 #[tokio::test]
+async fn period_of_a_revert_includes_its_last_revision_and_not_its_first() {
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let path = format!("{CONFIG_MAPS}/a");
+    let first =
+        dev.ok("POST", CONFIG_MAPS, &json!({"metadata": {"name": "a"}, "data": {"first": "1"}})).await;
+    let last = dev.ok("PATCH", &path, &json!({"data": {"last": "1"}})).await;
+    dev.ok("PATCH", &path, &json!({"data": {"later": "1"}})).await;
+
+    let period =
+        format!("--since revision={} --until revision={}", first.resource_version(), last.resource_version());
+    run(dev, &format!("revert configmap/a {period} --apply")).await;
+
+    let reverted = dev.ok("GET", &path, "").await;
+    assert_eq!(["first", "last", "later"].map(|key| reverted.text_at(&["data", key])), ["1", "", "1"]);
+}
+
+#[tokio::test]
 async fn revert_keeps_a_deletion_through_an_owner_and_goes_on_beside_a_recreated_namespace() {
     const LAB: &str = "/api/v1/namespaces/lab";
     let dev = &mut start(Arc::new(Directory::new()), &[]).await;

@@ -1,6 +1,6 @@
 //! What history and undelete add to the API: the users of writes, and a status that is stored with a create.
 
-use crate::fixtures::{ADMISSION, RBAC, SECRETS};
+use crate::fixtures::{ADMISSION, RBAC, SECRETS, named, role, role_binding, rule};
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
 use pintle_tests::{Cluster, Reply, TOKEN, request};
@@ -61,6 +61,22 @@ async fn constrained_impersonation_limits_history() {
         let listed = get(&format!("{scope}&since=0")).await.text().to_owned();
         assert!(listed.contains("configmaps/open") && !listed.contains("hidden"), "{listed}");
     }
+}
+
+#[tokio::test]
+async fn history_of_all_namespaces_has_only_those_that_the_user_may_list() {
+    let mut api = Cluster::start().await;
+    grant(&mut api, "ann", json!([{"nonResourceURLs": ["*"], "verbs": ["get"]}])).await;
+    let reader = role("reader", &rule("*", "*", "secrets", ""));
+    api.ok("POST", &format!("{RBAC}/namespaces/default/roles"), &reader).await;
+    let binding = role_binding("reader", "Role", "reader", "ann");
+    api.ok("POST", &format!("{RBAC}/namespaces/default/rolebindings"), &binding).await;
+    api.ok("POST", SECRETS, &named("open")).await;
+    api.ok("POST", "/api/v1/namespaces/kube-public/secrets", &named("hidden")).await;
+
+    let reply = send_as(&mut api, TOKEN, "ann", "GET", "/debug/history?allNamespaces=true&since=0", "").await;
+    reply.assert_contains(200, "secrets/open");
+    assert!(!reply.text().contains("hidden"), "{}", reply.text());
 }
 
 #[tokio::test]

@@ -1,7 +1,8 @@
 //! Paths with and without a route, and responses of subresources.
 
-use crate::fixtures::{PODS, SERVICE_ACCOUNTS, plain_pod};
-use pintle_tests::{Connection, Server, request};
+use crate::fixtures::{PODS, SERVICE_ACCOUNTS, named, plain_pod};
+use pintle_tests::{Cluster, Connection, Server, request};
+use serde_json::json;
 
 #[tokio::test]
 async fn paths_without_a_route_or_namespace_return_the_status_of_upstream() {
@@ -67,4 +68,23 @@ async fn rejected_eviction_does_not_change_the_pod() {
     let pod = connection.get(&format!("{PODS}/p"), &[]).await.json();
     assert_eq!(pod.at(&["status", "conditions"]), None, "the pod has no DisruptionTarget condition");
     server.stop().await;
+}
+
+#[tokio::test]
+async fn eviction_as_a_dry_run_leaves_the_budget_unchanged() {
+    let (server, client) = server_with_pod().await;
+    let mut cluster = Cluster { server, client };
+    let ready = json!({"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}});
+    cluster.ok("PATCH", &format!("{PODS}/p/status"), &ready).await;
+
+    let budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+    cluster.ok("POST", budgets, &json!({"metadata": {"name": "b"}, "spec": {"selector": {}}})).await;
+    let status = json!({"status": {"observedGeneration": 1, "disruptionsAllowed": 1}});
+    cluster.ok("PATCH", &format!("{budgets}/b/status"), &status).await;
+
+    for (query, allowed) in [("?dryRun=All", 1), ("", 0)] {
+        cluster.ok("POST", &format!("{PODS}/p/eviction{query}"), &named("p")).await;
+        let budget = cluster.ok("GET", &format!("{budgets}/b"), "").await;
+        assert_eq!(budget["status"]["disruptionsAllowed"].as_int(), Some(allowed), "{query}");
+    }
 }
