@@ -13,8 +13,8 @@ pub(crate) fn wire(check: bool) -> Outcome {
     let out = program::built("generated-wire")?;
     let failed = |error| Failure::file(&out, error);
     fs::create_dir_all(&out).map_err(failed)?;
-    let mut generator = cargo(&["run", "--quiet", "--package", "pintle-xtask", "--features", "wire"]);
-    program::run(generator.args(["--bin", "generate-wire"]).arg(&out))?;
+    let mut generator = cargo(&["run", "--quiet", "--package", "pintle-wiregen", "--features", "generator"]);
+    program::run_in_background(generator.arg(&out))?;
 
     let mut files = BTreeMap::new();
     for path in entries(&out)? {

@@ -83,7 +83,7 @@ fn main() -> ExitCode {
         Task::Release(args) => package::release(&args),
         Task::Tests(args) => test_runner::run(&args),
         Task::UpstreamDiff(args) => upstream_diff::run(&args),
-        Task::Verify(_) => verify::run(),
+        Task::Verify(args) => verify::run(&args),
         Task::Version(args) => version::run(&args),
         Task::Wire { check } => generated::wire(check),
     });

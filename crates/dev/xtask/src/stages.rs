@@ -40,7 +40,7 @@ impl Stages {
     /// The error of `foreground`, or else that of `background`. The table shows both.
     pub(crate) fn run_together(
         &mut self,
-        foreground: fn(&mut Stages) -> Outcome,
+        foreground: impl FnOnce(&mut Stages) -> Outcome,
         background: fn(&mut Stages) -> Outcome,
     ) -> Outcome {
         let mut background_stages = Stages::default();

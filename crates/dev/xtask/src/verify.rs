@@ -1,8 +1,8 @@
-//! `cargo verify`: the checks of CI, except `.ci/lint` and `cargo cluster`. It does not change the work tree.
+//! `cargo verify`: the checks of CI, except `.ci/lint` and `.ci/manual`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > wire > tests > all tests        > chaos > soak > benchmarks > instructions
-//!                                            in the background: model > simulate > rustdoc
+//! format > features > lint and build > catalog > tests > all tests > cluster > chaos > soak > benchmarks > instructions
+//!                                     in the background: model > simulate    > wire > rustdoc
 //! ```
 //!
 //! Tests of real processes often wait for timers. The stages that no clock affects use the cores meanwhile.
@@ -37,8 +37,11 @@ const SIMULATIONS: [&str; 5] = [
 const TEST_ADVICE: &str = "run the failed test alone: `cargo tests NAME`";
 
 /// Flags of `cargo verify`.
-#[derive(clap::Args, Default)]
+#[derive(clap::Args)]
 pub(crate) struct Args {
+    /// Also run `cargo cluster`, which needs root and cgroup v1 for its kubelets
+    #[arg(long)]
+    cluster: bool,
     /// Has no effect: the tests always run with `cargo tests`
     #[arg(long, hide = true)]
     plain_tests: bool,
@@ -48,14 +51,14 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// Error of the first failed stage.
-pub(crate) fn run() -> Outcome {
+pub(crate) fn run(args: &Args) -> Outcome {
     let mut stages = Stages::default();
-    let outcome = verify(&mut stages);
+    let outcome = verify(&mut stages, args);
     print!("\n{}", stages.table());
     outcome
 }
 
-fn verify(stages: &mut Stages) -> Outcome {
+fn verify(stages: &mut Stages, args: &Args) -> Outcome {
     let check_format = || program::run(&mut cargo(&["fmt", "--all", "--check"]));
     stages.run("format", "run `cargo fmt --all`", check_format)?;
     stages.run("features", "name the missing features in tests/features/Cargo.toml", features)?;
@@ -63,18 +66,24 @@ fn verify(stages: &mut Stages) -> Outcome {
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
     stages.run("catalog", "run `cargo catalog CHECKOUT...` and commit what it writes", catalog::verify)?;
-    stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
 
     stages.run("tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests"]))))?;
-    stages.run_together(all_tests, model_and_simulations)?;
-    // rustdoc can't begin earlier: it locks the target directory, in which some tests build programs.
-    stages.run_together(workloads, |stages| {
-        stages.run("rustdoc", "fix the doc comment that the warning names", rustdoc)
-    })
+    stages.run_together(|stages| all_tests(stages, args), model_and_simulations)?;
+    // These builds can't begin earlier: they lock the target directory, in which some tests build programs.
+    stages.run_together(workloads, further_builds)
 }
 
-fn all_tests(stages: &mut Stages) -> Outcome {
-    stages.run("all tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--all"]))))
+fn further_builds(stages: &mut Stages) -> Outcome {
+    stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
+    stages.run("rustdoc", "fix the doc comment that the warning names", rustdoc)
+}
+
+fn all_tests(stages: &mut Stages, args: &Args) -> Outcome {
+    stages.run("all tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--all"]))))?;
+    if args.cluster {
+        stages.run("cluster", "run `cargo cluster`", cluster)?;
+    }
+    Ok(())
 }
 
 fn model_and_simulations(stages: &mut Stages) -> Outcome {
@@ -97,10 +106,17 @@ fn workloads(stages: &mut Stages) -> Outcome {
     stages.run("instructions", "run the printed command", benchmarks::count_instructions)
 }
 
+/// Runs the programs that are built. `cargo cluster` would compile them again, without clippy.
+fn cluster() -> Outcome {
+    program::run(Command::new(program::built("pintle-cluster")?).arg("--binary").arg(program::server()?))
+}
+
 /// Builds the documentation of all crates. A warning, such as that for a broken link, is an error.
 fn rustdoc() -> Outcome {
     let mut command =
         cargo(&["doc", "--quiet", "--no-default-features", "--workspace", "--no-deps", "--keep-going"]);
+    // `.ci/run` names clippy here, which has already checked these crates.
+    command.env("RUSTC_WORKSPACE_WRAPPER", "");
     // With the `--cfg`, rustdoc reads the same code as the compiler: see .cargo/config.toml.
     program::run_in_background(command.env("RUSTDOCFLAGS", "--deny warnings --cfg tokio_unstable"))
 }
