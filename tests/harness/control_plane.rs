@@ -92,6 +92,8 @@ pub struct ControlPlane {
     pub pintle: Option<PathBuf>,
     /// Absolute path of a kube-apiserver to run instead of the installed one.
     pub kube_apiserver: Option<PathBuf>,
+    /// Further flags of kube-controller-manager and kube-scheduler.
+    pub component_flags: &'static [&'static str],
     directory: Directory,
     storage_client: SocketAddr,
     storage_peer: SocketAddr,
@@ -144,6 +146,7 @@ impl ControlPlane {
         let plane = ControlPlane {
             pintle: None,
             kube_apiserver: None,
+            component_flags: &[],
             directory,
             storage_client: free_address().unwrap(),
             storage_peer: free_address().unwrap(),
@@ -280,7 +283,7 @@ impl ControlPlane {
         }
         command
             .args(["--bind-address=127.0.0.1", &format!("--secure-port={}", free_address().unwrap().port())]);
-        command.arg("--leader-elect=true");
+        command.arg("--leader-elect=true").args(self.component_flags);
         // The program exits if a busy machine delays a renewal beyond the deadline.
         command.args(["--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=9m"]);
         command

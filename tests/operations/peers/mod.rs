@@ -3,6 +3,7 @@
 
 mod checks;
 mod controllers;
+mod elections;
 mod etcd;
 mod kube_apiserver;
 mod runbook;

@@ -17,6 +17,18 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "Directives of the response header Strict-Transport-Security: max-age=SECONDS, includeSubDomains, preload",
     ),
     (
+        "coordinated-leadership-lease-duration",
+        "Time without a renewal after which another API server takes over the coordinated leader elections",
+    ),
+    (
+        "coordinated-leadership-renew-deadline",
+        "Time after which an API server that can't renew its Lease stops the coordinated leader elections",
+    ),
+    (
+        "coordinated-leadership-retry-period",
+        "Interval at which the API server that holds the coordinated leader elections renews its Lease",
+    ),
+    (
         "endpoint-reconciler-type",
         "How the endpoints of the Service `kubernetes` are kept: lease, none, or master-count (deprecated)",
     ),

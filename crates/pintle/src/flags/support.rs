@@ -58,11 +58,6 @@ const PENDING: &[PendingFeature] = &[
         instead: "in kube-apiserver, /logs exposes /var/log of its host",
     },
     PendingFeature {
-        name: "coordinated leader election",
-        flags: &["coordinated-*"],
-        instead: "components elect their leaders themselves, as they do by default",
-    },
-    PendingFeature {
         name: "bandwidth limiting of connections",
         flags: &["max-connection-bytes-per-sec"],
         instead: "exec, attach, port-forward and proxy streams are not throttled",

@@ -4,7 +4,7 @@
 use super::OptionErrors;
 use super::read::{count, duration};
 use crate::flags::FlagValues;
-use pintle_config::{EndpointReconciler, ExpiryConfig, MembershipConfig};
+use pintle_config::{EndpointReconciler, ExpiryConfig, LeaseTimes, MembershipConfig};
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -27,7 +27,25 @@ pub(super) fn read(
         peer_address: errors.take(peer_address(flags, warnings)),
         peer_ca: flags.path("peer-ca-file"),
         service_node_port: node_port.filter(|port| *port != 0),
+        coordinated_leadership: coordinated_leadership(flags, warnings),
     }
+}
+
+/// Invalid times only cause a warning, because releases before 0.4.0 start with them.
+fn coordinated_leadership(flags: &FlagValues, warnings: &mut Vec<String>) -> LeaseTimes {
+    let read = |name: &str| duration(flags, &format!("coordinated-leadership-{name}"));
+    if let (Ok(duration), Ok(renew_deadline), Ok(retry_period)) =
+        (read("lease-duration"), read("renew-deadline"), read("retry-period"))
+        && duration > renew_deadline
+        && renew_deadline > retry_period
+        && !retry_period.is_zero()
+    {
+        return LeaseTimes { duration, renew_deadline, retry_period };
+    }
+
+    let rule = "lease-duration > renew-deadline > retry-period > 0";
+    warnings.push(format!("--coordinated-leadership-* have no effect unless {rule}; the defaults apply"));
+    LeaseTimes::default()
 }
 
 /// Time to live of Events. As in kube-apiserver, fractions of a second are ignored.
@@ -89,6 +107,18 @@ mod tests {
             (read(flags, errors, warnings), expiry(flags, errors))
         })?;
         Ok((membership, expiry, warnings))
+    }
+
+    #[test]
+    fn times_of_the_leadership_apply_only_in_their_order() {
+        for (duration, seconds, warnings) in [("10.5s", 11, 0), ("10s", 15, 1), ("-20s", 15, 1)] {
+            let flag = format!("--coordinated-leadership-lease-duration={duration}");
+            let (membership, _, found) = options(&[&flag]).unwrap();
+            assert_eq!(
+                (membership.coordinated_leadership.duration_seconds(), found.len()),
+                (seconds, warnings)
+            );
+        }
     }
 
     #[test]

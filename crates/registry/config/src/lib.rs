@@ -12,8 +12,8 @@ pub use settings::{
     AuditThrottle, AuditTruncate, AuditWebhookConfig, AuthenticationConfig, AuthorizationConfig,
     AuthorizationMode, AuthorizationWebhookConfig, Build, Cidr, ConcurrencyConfig, Config, ConfigurationKind,
     Connecting, Connections, ControllersConfig, DeletionConfig, Egress, EgressSelector, EncryptionConfig,
-    EndpointReconciler, ExpiryConfig, FailurePolicy, FrontProxyConfig, KubeletClient, MembershipConfig,
-    NamedCertificate, Network, OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs, TcpProxy, TlsFiles,
-    TlsVersion, TokenWebhookConfig, after_json_object, check_single_document, read_egress_selector,
-    warn_ignored,
+    EndpointReconciler, ExpiryConfig, FailurePolicy, FrontProxyConfig, KubeletClient, LeaseTimes,
+    MembershipConfig, NamedCertificate, Network, OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs,
+    TcpProxy, TlsFiles, TlsVersion, TokenWebhookConfig, after_json_object, check_single_document,
+    read_egress_selector, warn_ignored,
 };

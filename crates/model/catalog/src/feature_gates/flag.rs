@@ -123,11 +123,8 @@ impl ResolvedGates {
             Support::MissingSince(first) if version >= first && is_enabled => {
                 format!("the feature is not implemented as Kubernetes {version} has it")
             }
-            Support::Switchable | Support::MissingSince(_) | Support::Elsewhere | Support::Without(_) => {
+            Support::Switchable | Support::MissingSince(_) | Support::Elsewhere => {
                 self.gates = self.gates.with(gate, is_enabled);
-                if is_enabled && let Support::Without(part) = support {
-                    self.warnings.push(format!("{name}=true has only a part of its effect: {part}"));
-                }
                 return;
             }
             Support::Locked if !is_default => {

@@ -34,8 +34,6 @@ enum Support {
     Locked,
     /// The API server does not read the gate: it is for kubelets, the scheduler, controllers, kube-proxy or client-go.
     Elsewhere,
-    /// The gate can be switched, but this part of its feature is not implemented.
-    Without(&'static str),
     /// The feature is not implemented, whatever its default is.
     Missing,
     /// `Switchable` in earlier versions. This one has reshaped the feature, and from it on the gate is `Missing`.
@@ -82,20 +80,13 @@ impl Gate {
         })
     }
 
-    /// Whether a server with these gates has the whole feature.
-    pub fn is_in_effect(self, gates: FeatureGates) -> bool {
-        gates.is_enabled(self) && !matches!(self.definition().support, Support::Without(_))
-    }
-
     /// Whether the gate is enabled in this server if nobody sets it.
     fn default_in(self, version: EffectiveVersion) -> bool {
         match self.definition().support {
             Support::AlwaysOn => true,
             Support::Missing | Support::Internal => false,
             Support::MissingSince(first) => version.emulation < first && self.upstream_default_in(version),
-            Support::Switchable | Support::Locked | Support::Elsewhere | Support::Without(_) => {
-                self.upstream_default_in(version)
-            }
+            Support::Switchable | Support::Locked | Support::Elsewhere => self.upstream_default_in(version),
         }
     }
 

@@ -38,7 +38,6 @@ fn row(gate: Gate) -> String {
         Support::Switchable => "can be switched",
         Support::Locked => "locked",
         Support::Elsewhere => "for other components",
-        Support::Without(part) => &format!("partly implemented: {part}"),
         Support::Missing => "not implemented",
         Support::MissingSince(first) => &format!("can be switched; not implemented since {first}"),
         Support::AlwaysOn => "always on",

@@ -7,12 +7,10 @@
 //! `DeclarativeValidation` only compares the results of two validations.
 
 use super::Definition;
-use super::Support::{AlwaysOn, Elsewhere, Internal, Locked, Missing, MissingSince, Switchable, Without};
+use super::Support::{AlwaysOn, Elsewhere, Internal, Locked, Missing, MissingSince, Switchable};
 use pintle_meta::KubernetesVersion;
 
 const V1_37: KubernetesVersion = KubernetesVersion::new(37);
-const NO_ELECTION: &str =
-    "Leases keep `strategy` and `preferredHolder`, but this server elects no LeaseCandidate";
 
 macro_rules! gates {
     ($($name:ident: $support:expr $(, needs $($dependency:ident)+)?;)+) => {
@@ -87,7 +85,7 @@ gates! {
     ContainerStopSignals: Switchable;
     ContextualLogging: Internal;
     ControllerManagerReleaseLeaderElectionLockOnExit: Elsewhere;
-    CoordinatedLeaderElection: Without(NO_ELECTION);
+    CoordinatedLeaderElection: Switchable;
     CPUManagerPolicyAlphaOptions: Elsewhere;
     CPUManagerPolicyBetaOptions: Elsewhere;
     CPUManagerPolicyOptions: Locked;

@@ -72,11 +72,10 @@ fn disabling_a_locked_privilege_is_an_error() {
 }
 
 #[test]
-fn partly_implemented_gate_warns_and_is_not_reported_as_enabled() {
+fn gate_of_an_implemented_feature_has_no_warning() {
     let resolved = resolve(&[("CoordinatedLeaderElection", true)]);
     assert!(resolved.gates.is_enabled(Gate::CoordinatedLeaderElection));
-    assert!(!Gate::CoordinatedLeaderElection.is_in_effect(resolved.gates));
-    assert_eq!(resolved.warnings.len(), 1);
+    assert_eq!(resolved.warnings, [""; 0]);
 }
 
 #[test]

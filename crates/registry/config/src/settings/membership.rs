@@ -4,6 +4,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::BASE32_NOPAD;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// What an API server publishes of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,6 +19,36 @@ pub struct MembershipConfig {
     pub peer_ca: Option<PathBuf>,
     /// Node port of the Service `kubernetes`. Without one, its type is `ClusterIP`.
     pub service_node_port: Option<u16>,
+    /// How the API servers choose the one that elects LeaseCandidates.
+    pub coordinated_leadership: LeaseTimes,
+}
+
+/// Times of a Lease by which one API server leads a task. Each is shorter than the one before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaseTimes {
+    /// Another server takes over if the Lease is not renewed for this time.
+    pub duration: Duration,
+    /// A leader that can't renew the Lease stops after this time.
+    pub renew_deadline: Duration,
+    /// Time between two renewals.
+    pub retry_period: Duration,
+}
+
+impl Default for LeaseTimes {
+    fn default() -> LeaseTimes {
+        LeaseTimes {
+            duration: Duration::from_secs(15),
+            renew_deadline: Duration::from_secs(10),
+            retry_period: Duration::from_secs(2),
+        }
+    }
+}
+
+impl LeaseTimes {
+    /// `leaseDurationSeconds`. It is rounded up, so that the Lease outlasts the deadline.
+    pub fn duration_seconds(self) -> i32 {
+        i32::try_from(self.duration.as_nanos().div_ceil(1_000_000_000)).unwrap_or(i32::MAX)
+    }
 }
 
 /// How the endpoints of the Service `kubernetes` are found.

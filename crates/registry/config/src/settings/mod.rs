@@ -18,7 +18,7 @@ pub use authentication::{
 pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
 pub use document::{ConfigurationKind, after_json_object, check_single_document, warn_ignored};
 pub use egress::read_egress_selector;
-pub use membership::{EndpointReconciler, MembershipConfig};
+pub use membership::{EndpointReconciler, LeaseTimes, MembershipConfig};
 pub use pintle_schema::form::StoredAs;
 pub use pintle_tls::NamedCertificate;
 pub use pintle_transport::{

@@ -7,6 +7,7 @@ use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use metrics::counter;
 use pintle_catalog::custom::set_condition;
+use pintle_config::LeaseTimes;
 use pintle_handlers::{Server, StartHook, loopback};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, Availability, CachedResource, Extension};
@@ -230,7 +231,7 @@ async fn report(server: &Arc<Server>, api_services: &CachedResource, updates: Re
         let first_added = wait_until(updates.clone(), has_extensions);
         if server.lifecycle.stopping.announced.run_until_cancelled(first_added).await.is_some() {
             let last_removed = wait_until(updates.clone(), || !has_extensions());
-            leader::lead(server, LEASE, write_all, last_removed).await;
+            leader::lead(server, LEASE, LeaseTimes::default(), write_all, last_removed).await;
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use futures_util::future::select;
 use metrics::gauge;
+use pintle_config::LeaseTimes;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Value};
 use pintle_sources::micro_time;
@@ -14,10 +15,6 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 pub(super) const NAMESPACE: &str = "kube-system";
-const DURATION_SECONDS: i64 = 15;
-/// A leader that can't renew its Lease stops after this time, before another takes over.
-const RENEW_DEADLINE: Duration = Duration::from_secs(10);
-const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which a Lease of somebody else is read from the watch cache.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Time for giving up the Lease at a shutdown.
@@ -55,13 +52,14 @@ impl Observation {
 pub(super) async fn lead<F: Future<Output = ()>>(
     server: &Arc<Server>,
     name: &'static str,
+    times: LeaseTimes,
     work: impl Fn() -> F,
     end: impl Future<Output = ()>,
 ) {
     let _delays_the_shutdown = server.lifecycle.pre_shutdown_hooks.token();
     let identity = identity(server);
     let mut candidate =
-        Candidate { server, name, identity, observed: Observation::default(), is_holder: false };
+        Candidate { server, name, times, identity, observed: Observation::default(), is_holder: false };
     let is_leader = gauge!("leader_election_master_status", "name" => name);
     is_leader.set(0);
 
@@ -104,6 +102,7 @@ fn identity(server: &Server) -> String {
 struct Candidate<'a> {
     server: &'a Arc<Server>,
     name: &'static str,
+    times: LeaseTimes,
     identity: String,
     observed: Observation,
     /// Whether this server has written the Lease, and has seen no other holder since.
@@ -114,12 +113,12 @@ impl Candidate<'_> {
     /// Renews the Lease, which was last written after `renewed`, for as long as that works.
     async fn keep_renewing(&mut self, mut renewed: Instant) {
         loop {
-            sleep(RENEW_INTERVAL).await;
+            sleep(self.times.retry_period).await;
 
             let started = Instant::now();
-            match timeout_at(renewed + RENEW_DEADLINE, self.claim()).await {
+            match timeout_at(renewed + self.times.renew_deadline, self.claim()).await {
                 Ok(true) => renewed = started,
-                Ok(false) if self.is_holder && started < renewed + RENEW_DEADLINE => {}
+                Ok(false) if self.is_holder && started < renewed + self.times.renew_deadline => {}
                 Ok(false) | Err(_) => return,
             }
         }
@@ -177,7 +176,7 @@ impl Candidate<'_> {
 
         Value::from([
             ("holderIdentity", self.identity.as_str().into()),
-            ("leaseDurationSeconds", DURATION_SECONDS.into()),
+            ("leaseDurationSeconds", i64::from(self.times.duration_seconds()).into()),
             ("acquireTime", acquire_time),
             ("renewTime", now),
             ("leaseTransitions", transitions.min(i32::MAX.into()).into()),

@@ -30,11 +30,12 @@ mod storage_health;
 mod storage_metrics;
 pub(crate) mod work_queue;
 
-use controllers::{cluster_role_aggregation, service_accounts};
+use controllers::{cluster_role_aggregation, leader_election, service_accounts};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use pintle_config::Gate;
 use pintle_flowcontrol::Flow;
-use pintle_handlers::Server;
+use pintle_handlers::{Server, StartHook};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -77,6 +78,10 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     }
     if server.config.controllers.is_some() {
         spawn(controllers::run(shared()).boxed());
+    }
+    if server.config.feature_gates.is_enabled(Gate::CoordinatedLeaderElection) {
+        server.lifecycle.start_hooks.pass(StartHook::CoordinatedLeaderElection);
+        spawn(on_request_threads(server, leader_election::run(shared()).boxed()));
     }
     if server.config.aggregated_cluster_roles {
         spawn(on_request_threads(server, cluster_role_aggregation::run(shared()).boxed()));

@@ -42,7 +42,7 @@ fn set_feature_gates(gates: FeatureGates) {
     for &gate in Gate::ALL {
         let Some(stage) = gate.stage_label(gates.effective_version()) else { continue };
         gauge!("kubernetes_feature_enabled", "name" => gate.name(), "stage" => stage)
-            .set(u8::from(gate.is_in_effect(gates)));
+            .set(u8::from(gates.is_enabled(gate)));
     }
 }
 

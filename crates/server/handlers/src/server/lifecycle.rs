@@ -61,6 +61,8 @@ pub enum StartHook {
     CrdInformerSynced,
     /// The system namespaces exist.
     SystemNamespaces,
+    /// The task runs that elects LeaseCandidates.
+    CoordinatedLeaderElection,
     /// The other API servers are known, and this one has tried to publish its resources to them.
     PeerEndpoint,
     /// The ConfigMap `extension-apiserver-authentication` is written.
@@ -105,6 +107,9 @@ impl StartHook {
             StartHook::Informers => "poststarthook/generic-apiserver-start-informers",
             StartHook::CrdInformerSynced => "poststarthook/crd-informer-synced",
             StartHook::SystemNamespaces => "poststarthook/start-system-namespaces-controller",
+            StartHook::CoordinatedLeaderElection => {
+                "poststarthook/start-kube-apiserver-coordinated-leader-election-controller"
+            }
             StartHook::PeerEndpoint => "poststarthook/peer-endpoint-reconciler-controller",
             StartHook::ClusterAuthenticationInfo => {
                 "poststarthook/start-cluster-authentication-info-controller"

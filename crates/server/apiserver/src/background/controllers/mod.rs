@@ -1,5 +1,5 @@
 //! Controllers for a cluster without a controller manager. One API server runs them, and only while no
-//! kube-controller-manager renews its Lease.
+//! kube-controller-manager renews its Lease. [`leader_election`] is the exception.
 //!
 //! Each has the same parts: watches add keys to a [`queue`], and a sync function reconciles the objects of a
 //! key.
@@ -8,6 +8,7 @@ pub(super) mod cluster_role_aggregation;
 mod expiry;
 mod extensions;
 mod garbage_collector;
+pub(super) mod leader_election;
 mod lister;
 mod namespace_deletion;
 mod protection;
@@ -22,6 +23,7 @@ mod type_checking;
 use super::leader::{self, Observation};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use pintle_config::LeaseTimes;
 use pintle_handlers::{KeyCheck, Server};
 use pintle_resources::CachedResource;
 use pintle_storage::ClusterIndex;
@@ -39,7 +41,7 @@ pub(super) async fn run(server: Arc<Server>) {
     server.storage.key_checks.wait_for(ClusterIndex::MAIN, KeyCheck::has_passed).await;
 
     let work = || server.storage.cache.restart_on_reload(|| run_without_controller_manager(&server));
-    leader::lead(&server, LEASE, work, std::future::pending()).await;
+    leader::lead(&server, LEASE, LeaseTimes::default(), work, std::future::pending()).await;
 }
 
 /// Runs the controllers whenever there is no controller manager.
