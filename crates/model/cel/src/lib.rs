@@ -17,6 +17,7 @@ mod depth;
 mod environment;
 mod eval;
 mod library;
+mod messages;
 mod parse;
 mod program;
 mod reserved;

@@ -33,9 +33,8 @@ const DIFFERENT: [&str; 8] = [
     "'tacocat'.lastIndexOf('a', 30) == -1",
 ];
 /// Areas that need protobuf messages or other extensions than those of Kubernetes.
-const SKIPPED: [&str; 10] = [
+const SKIPPED: [&str; 9] = [
     "block_ext",
-    "dynamic",
     "encoders_ext",
     "enums",
     "math_ext",
@@ -145,10 +144,9 @@ fn read_value(value: &Value) -> Option<Val<'static>> {
 /// Outcome of a test, or `None` if it needs protobuf messages.
 fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
     let text = test.text_at(&["expr"]);
-    let messages =
-        ["TestAllTypes", "google.protobuf.", "NestedMessage", "GlobalEnum", "cel.expr.", "math.", "proto."];
-    let is_type = text.contains("google.protobuf.Timestamp") || text.contains("google.protobuf.Duration");
-    if messages.iter().any(|name| text.contains(name)) && (!is_type || text.contains('{')) {
+    let messages = ["TestAllTypes", "NestedMessage", "GlobalEnum", "cel.expr.", "math.", "proto."];
+    let well_known = ["protobuf.Any", "protobuf.Empty", "protobuf.FieldMask", "NullValue"];
+    if messages.iter().chain(&well_known).any(|name| text.contains(name)) {
         return None;
     }
 

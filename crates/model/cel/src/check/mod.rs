@@ -9,8 +9,9 @@ pub(crate) use literals::Patterns;
 use crate::ast::{Ast, Call, Comprehension, Element, Entry, ExprId, ExprKind, Field, Literal, operator};
 use crate::declarations::{Function, Overload};
 use crate::environment::{Environment, is_mixed_comparison};
+use crate::messages::Message;
 use crate::source::{CompileError, Issue};
-use crate::types::{ObjectType, Type};
+use crate::types::{Fields, ObjectType, Type};
 use constants::Constants;
 use pintle_meta::Str;
 use std::sync::Arc;
@@ -422,6 +423,11 @@ impl<'a> Checker<'a> {
     }
 
     fn check_create_struct(&mut self, id: ExprId, type_name: &str, fields: &[Field]) -> Type {
+        if let Some(message) = Message::named(type_name) {
+            self.check_fields(&message, fields);
+            return message.ty();
+        }
+
         let ty = match self.lookup(type_name) {
             None => return self.undeclared_reference(id, type_name),
             Some((Reference::Type(ty), _)) => ty,
@@ -436,10 +442,15 @@ impl<'a> Checker<'a> {
         };
 
         self.references[id.index()] = Some(Reference::Type(ty.clone()));
+        self.check_fields(&*object.fields, fields);
+        ty
+    }
+
+    fn check_fields(&mut self, declared: &dyn Fields, fields: &[Field]) {
         for field in fields {
             let value = self.check_expr(field.value);
             let value = if field.optional { self.optional_value(field.value, value) } else { value };
-            let Some(field_type) = object.fields.field(&field.name) else {
+            let Some(field_type) = declared.field(&field.name) else {
                 let message = format!("undefined field '{}'", field.name);
                 self.issues.push(Issue { position: Some(field.position), message });
                 continue;
@@ -453,8 +464,6 @@ impl<'a> Checker<'a> {
                 self.issues.push(Issue { position: Some(field.position), message });
             }
         }
-
-        ty
     }
 
     fn check_comprehension(&mut self, comprehension: &Comprehension) -> Type {

@@ -10,6 +10,7 @@ pub(crate) use context::Context;
 
 use crate::ast::{Element, Entry, ExprId, ExprKind, Field};
 use crate::cost::runtime;
+use crate::messages::Message;
 use crate::program::{Program, Usage};
 use crate::value::{Key, Map, Val};
 use pintle_meta::{KubernetesVersion, Str};
@@ -151,7 +152,10 @@ impl<'v, 'a> Evaluation<'v, 'a> {
             set_entry(&mut map_entries, Key::String(field.name.clone()), value, field.optional)?;
         }
 
-        within_depth_limit(Val::Map(Map::of_type(map_entries, Some(type_name))))
+        within_depth_limit(match Message::named(type_name) {
+            Some(message) => message.value(&map_entries, &self.context)?,
+            None => Val::Map(Map::of_type(map_entries, Some(type_name))),
+        })
     }
 }
 
