@@ -172,7 +172,10 @@ fn as_json<'a>(value: &Val<'a>, context: &Context<'_>) -> Result<Val<'a>, EvalEr
         }
         Val::Optional(Some(value)) => as_json(value, context)?,
         _ => {
-            return Err(EvalError::new(format!("type conversion error from '{}' to JSON", value.ty().name())));
+            return Err(EvalError::new(format!(
+                "type conversion error from '{}' to JSON",
+                value.ty().name()
+            )));
         }
     })
 }

@@ -37,8 +37,6 @@ ungated_changes! {
 
     /// A ResourceClaim keeps its `allocationTimestamp` while DRADeviceBindingConditions is off.
     AllocationTimestampIsUngated: 35..;
-    /// A map or list stays empty when an apply removes its last member. In other versions it becomes `null`.
-    ApplyKeepsEmptiedCollections: 35..37;
     /// A ResourceClaim loses its `tolerations` and `distinctAttribute` while their gates are off.
     ClaimsDropAllDisabledFields: 35..;
     /// A ResourceSlice has either counter sets or devices, and each list has its own limit. Before, devices consume the

@@ -7,7 +7,7 @@ use super::managers::{ManagedFields, ManagedSet};
 use super::shape::{FieldType, Shape, item_element};
 use super::{FieldSet, fields_of};
 use crate::types::{ListType, Struct};
-use pintle_meta::{KubernetesVersion, List, Map, UngatedChange, Value};
+use pintle_meta::{List, Map, Value};
 
 /// Removes from `merged` what only the previous apply, `last_set`, owned. `managers` have the new fields of the
 /// applier.
@@ -35,11 +35,8 @@ pub(super) fn prune(
     let schema = describing_schema(write, &schema, &merged);
     let last_set = last_set.fields.with_named_fields(schema);
 
-    let mut documents = Documents {
-        version,
-        merged: merged.clone(),
-        pruned: remove_fields(schema, &merged, &last_set, write.kubernetes),
-    };
+    let mut documents =
+        Documents { version, merged: merged.clone(), pruned: remove_fields(schema, &merged, &last_set) };
     for version in versions_of(managers, version) {
         let result = documents.add_back_owned(write, managers, version);
         result.map_err(|error| error.within("failed add back owned items"))?;
@@ -53,7 +50,7 @@ pub(super) fn prune(
     // Only fields that the applier owned can be removed.
     let removed =
         all_fields(schema, &merged).difference(&all_fields(schema, &pruned)).intersection(&last_set);
-    write.convert(&remove_fields(schema, &merged, &removed, write.kubernetes), version, write.api_version)
+    write.convert(&remove_fields(schema, &merged, &removed), version, write.api_version)
 }
 
 /// The schema by which a converted document is pruned: that of its version, unless only that of the write has all its
@@ -115,8 +112,7 @@ impl<'a> Documents<'a> {
         let sets = managers.0.values().filter(|manager_set| manager_set.api_version == version);
         let managed = sets.fold(FieldSet::new(), |all, manager_set| all.union(manager_set.fields.clone()));
         let kept = all_fields(schema, &pruned).union(managed.with_named_fields(schema));
-        let pruned =
-            remove_fields(schema, &merged, &all_fields(schema, &merged).difference(&kept), write.kubernetes);
+        let pruned = remove_fields(schema, &merged, &all_fields(schema, &merged).difference(&kept));
 
         *self = Documents { version, merged, pruned };
         Ok(())
@@ -129,51 +125,43 @@ fn all_fields(schema: &Struct, document: &Value) -> FieldSet {
 }
 
 /// `document` of type `ty` without the fields in `set`. Maps and lists that become empty turn into null, so that an
-/// apply can clear a struct that has required fields. As Kubernetes 1.35 and 1.36, they stay. Like
-/// structured-merge-diff's typed.RemoveItems.
-fn remove_fields(ty: &Struct, document: &Value, set: &FieldSet, version: KubernetesVersion) -> Value {
+/// apply can clear a struct that has required fields. Like structured-merge-diff's typed.RemoveItems.
+fn remove_fields(ty: &Struct, document: &Value, set: &FieldSet) -> Value {
     match document.as_map() {
-        Some(map) if !set.is_empty() => Value::Map(remove_members(Shape::Struct(ty), map, set, version)),
+        Some(map) if !set.is_empty() => Value::Map(remove_members(Shape::Struct(ty), map, set)),
         _ => document.clone(),
     }
 }
 
 /// `value` without the fields in `set`.
-fn remove_from_value(
-    field_type: FieldType<'_>,
-    value: &Value,
-    set: &FieldSet,
-    version: KubernetesVersion,
-) -> Value {
+fn remove_from_value(field_type: FieldType<'_>, value: &Value, set: &FieldSet) -> Value {
     match (field_type.shape(), value) {
         (Shape::List(ty), Value::List(list)) if !field_type.is_atomic() => {
-            Value::List(remove_items(ty, list, set, version))
+            Value::List(remove_items(ty, list, set))
         }
         (Shape::List(_) | Shape::Any, Value::List(_)) => Value::List(List::new()),
         (Shape::Struct(_) | Shape::Map(_), Value::Map(_)) if field_type.is_atomic() => Value::map(),
         (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(map)) => {
-            Value::Map(remove_members(shape, map, set, version))
+            Value::Map(remove_members(shape, map, set))
         }
         _ => value.clone(),
     }
 }
 
-fn remove_items(ty: &ListType, list: &List, set: &FieldSet, version: KubernetesVersion) -> List {
+fn remove_items(ty: &ListType, list: &List, set: &FieldSet) -> List {
     let mut kept = List::new();
     for item in list {
         match item_element(ty, item).ok().and_then(|element| set.node(&element)) {
             None => kept.push(item.clone()),
             Some(node) if node.member => {}
-            Some(node) => {
-                kept.push(remove_from_value(FieldType::of(&ty.item), item, &node.children, version))
-            }
+            Some(node) => kept.push(remove_from_value(FieldType::of(&ty.item), item, &node.children)),
         }
     }
     kept
 }
 
 /// One pass over the members: single removals would take quadratic time in a large map.
-fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet, version: KubernetesVersion) -> Map {
+fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet) -> Map {
     let mut kept = map.clone();
     // An unchanged map stays shared in memory.
     if !set.names().any(|name| map.contains_key(name)) {
@@ -185,10 +173,9 @@ fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet, version: Kubernet
         Some(node) if node.member => false,
         Some(node) => {
             if let Some(field_type) = shape.member(name) {
-                let rest = remove_from_value(field_type, value, &node.children, version);
+                let rest = remove_from_value(field_type, value, &node.children);
                 let is_emptied = matches!(rest, Value::Map(_) | Value::List(_)) && rest.is_empty();
-                let keeps_empty = UngatedChange::ApplyKeepsEmptiedCollections.applies(version);
-                *value = if is_emptied && !keeps_empty { Value::Null } else { rest };
+                *value = if is_emptied { Value::Null } else { rest };
             }
             true
         }
@@ -204,26 +191,21 @@ mod tests {
     use pintle_meta::value::{parse, to_json};
 
     #[test]
-    fn maps_that_become_empty_stay_only_in_1_35_and_1_36() {
+    fn maps_that_become_empty_turn_into_null() {
         let document = parse(
             br#"{"metadata":{"labels":{"a":"b"}},"spec":{"set":["p"],"items":[{"name":"i","size":1}]}}"#,
         );
-        let without = |set: &str, minor: u8| {
+        let without = |set: &str| {
             let set = fields_v1::from_document(&parse(set.as_bytes()).unwrap()).unwrap();
-            let rest =
-                remove_fields(&kind(), document.as_ref().unwrap(), &set, KubernetesVersion::new(minor));
+            let rest = remove_fields(&kind(), document.as_ref().unwrap(), &set);
             String::from_utf8(to_json(&rest)).unwrap()
         };
 
         let leaves = r#"{"f:metadata":{"f:labels":{"f:a":{}}},"f:spec":{"f:set":{"v:\"p\"":{}}}}"#;
-        let empty = r#"{"metadata":{"labels":{}},"spec":{"set":[],"items":[{"name":"i","size":1}]}}"#;
-        let null = empty.replace("{}", "null").replace("[]", "null");
-        assert_eq!(
-            [34, 35, 36, 37].map(|minor| without(leaves, minor)),
-            [null.as_str(), empty, empty, null.as_str()]
-        );
+        let null = r#"{"metadata":{"labels":null},"spec":{"set":null,"items":[{"name":"i","size":1}]}}"#;
+        assert_eq!(without(leaves), null);
 
         let containers = r#"{"f:metadata":{"f:labels":{}},"f:spec":{"f:set":{},"f:items":{"k:{\"name\":\"i\"}":{"f:size":{}}}}}"#;
-        assert_eq!(without(containers, 36), r#"{"metadata":{},"spec":{"items":[{"name":"i"}]}}"#);
+        assert_eq!(without(containers), r#"{"metadata":{},"spec":{"items":[{"name":"i"}]}}"#);
     }
 }
