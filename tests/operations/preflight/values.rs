@@ -46,6 +46,7 @@ fn unusual_values() -> Vec<(String, String)> {
         ("/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.acme.io", CRD.to_owned()),
         ("/registry/cronjobs/default/beta", object("batch/v1beta1", "CronJob")),
         ("/registry/cronjobs/default/alpha", object("batch/v2alpha1", "CronJob")),
+        ("/registry/cronjobs/default/newer", object_with("batch/v1beta1", "CronJob", unknown_field.clone())),
         ("/registry/flowschemas/own", object("flowcontrol.apiserver.k8s.io/v1", "FlowSchema")),
         ("/registry/masterleases/192.0.2.1", object("v1", "Endpoints")),
         ("/registry/minions/current", node("v1.36.0")),
@@ -92,15 +93,17 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
             "/registry/podsecuritypolicy (1): no built-in resource or CRD",
             "nodes (1): the kubelet is 1.32",
             "nodes (1): the version of the kubelet is not known",
+            "cronjobs.batch (1): the next write drops fields",
+            // It is stored as JSON, and the server writes protobuf.
+            "services (1): the next write drops fields",
         ];
         assert_messages(&report, "warning", &warnings);
 
         let notes = [
-            "cronjobs.batch (1): stored as batch/v1beta1",
+            "cronjobs.batch (2): stored as batch/v1beta1",
             // As in kube-apiserver, their storage version is v1beta1.
             "customresourcedefinitions.apiextensions.k8s.io (1): stored as apiextensions.k8s.io/v1",
             "widgets.acme.io (1): stored as acme.io/v1",
-            "services (1): fields that",
             "kube-apiserver runs as the user of its image",
             "the flags of etcd were not checked",
         ];

@@ -403,6 +403,45 @@ pub fn stored_bytes(storage: &Storage, object: &Value, form: StoredAs) -> Result
     Ok(Bytes::from(bytes))
 }
 
+/// What the next write does with the fields of a stored object that its built-in type lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnknownFields {
+    /// The object has none.
+    None,
+    /// [`keep_unknown`] copies them.
+    Kept,
+    /// The write has another version or another encoding, or the resource keeps no such fields.
+    Lost,
+}
+
+/// Looks for unknown fields in the version in which a built-in object is stored. The next write has the encoding `form`.
+///
+/// # Errors
+/// [`StoredError`] if the bytes are not an object of the resource.
+pub fn unknown_fields(
+    resource: &Resource,
+    storage: &Storage,
+    bytes: &[u8],
+    form: StoredAs,
+) -> Result<UnknownFields, StoredError> {
+    let (stored, object) = decode_built_in(resource, storage, bytes)?;
+    let has_unknown = if bytes.starts_with(MAGIC) {
+        protobuf::has_unknown(stored.schema(), Envelope::read(bytes)?.raw)?
+    } else {
+        !decode::json(bytes, stored.schema())?.strict.is_empty()
+    };
+    if !has_unknown {
+        return Ok(UnknownFields::None);
+    }
+    if !matches!(stored, StoredVersion::Current { kind, .. } if *kind == storage.kind) {
+        return Ok(UnknownFields::Lost);
+    }
+
+    let known = stored_bytes(storage, &object, form)?;
+    let written = keep_unknown(storage, bytes, known.clone())?;
+    Ok(if written == known { UnknownFields::Lost } else { UnknownFields::Kept })
+}
+
 /// Stored bytes of an updated object, with the unknown fields of `before`, which a newer server wrote.
 ///
 /// # Errors

@@ -15,6 +15,18 @@ pub(super) fn read(
     errors: &mut OptionErrors,
     warnings: &mut Vec<String>,
 ) -> FeatureGates {
+    let resolved = settings(flags, warnings).resolve(version);
+    for error in resolved.errors {
+        errors.add(format!("--feature-gates: {error}"));
+    }
+    for warning in resolved.warnings {
+        warnings.push(format!("--feature-gates: {warning}"));
+    }
+    resolved.gates
+}
+
+/// The gates that the command line sets.
+pub(crate) fn settings(flags: &FlagValues, warnings: &mut Vec<String>) -> GateFlag {
     let mut flag = GateFlag::default();
     for (component, name, is_enabled) in flags.gates("feature-gates") {
         if component.is_empty() || component == COMPONENT {
@@ -25,13 +37,5 @@ pub(super) fn read(
             ));
         }
     }
-
-    let resolved = flag.resolve(version);
-    for error in resolved.errors {
-        errors.add(format!("--feature-gates: {error}"));
-    }
-    for warning in resolved.warnings {
-        warnings.push(format!("--feature-gates: {warning}"));
-    }
-    resolved.gates
+    flag
 }

@@ -11,7 +11,7 @@ mod concurrency;
 mod deletion;
 mod egress;
 mod encryption;
-mod feature_gates;
+pub(crate) mod feature_gates;
 pub(crate) mod kubernetes_version;
 mod log;
 mod membership;

@@ -2,7 +2,7 @@
 
 use super::report::{Area, Report};
 use crate::flags::{FlagError, FlagTable, FlagValues, flagz, normalize, support};
-use crate::options::{self, Options, kubernetes_version};
+use crate::options::{self, Options, feature_gates, kubernetes_version};
 use pintle_meta::KubernetesVersion;
 
 const ERROR_HELP: &str = "Pintle would not start; change or remove the flag";
@@ -55,6 +55,8 @@ impl Flags {
             }
         };
 
+        report_missing_resources(&flags, report);
+
         let needless: Vec<String> = at_their_defaults(&flags).into_iter().map(support::warning).collect();
         for warning in warnings.iter().filter(|warning| !needless.contains(warning)) {
             report.warning(Area::Flags, warning, WARNING_HELP);
@@ -67,6 +69,18 @@ impl Flags {
         let mut values = FlagValues::from_words(&words).expect("each of these flags is accepted by itself");
         values.version_variable.clone_from(&self.version_variable);
         values
+    }
+}
+
+/// Pintle starts without these resources, but a component that waits for them never begins its work.
+fn report_missing_resources(flags: &FlagValues, report: &mut Report) {
+    // `check` reports the warnings.
+    let version = kubernetes_version::read(flags, &mut Vec::new());
+    for gate in feature_gates::settings(flags, &mut Vec::new()).missing_resources(version) {
+        let name = gate.name();
+        let message =
+            format!("the resources of {name} are missing, and other components would wait for them");
+        report.error(Area::Flags, message, "turn the gate off in all components before the move");
     }
 }
 
@@ -148,6 +162,19 @@ mod tests {
             ]
         );
         assert_eq!(options.unwrap().storage.prefix, "/a/");
+    }
+
+    #[test]
+    fn gate_is_an_error_in_the_versions_that_lack_its_resources() {
+        for (version, is_missing) in [("1.34", false), ("1.36", false), ("1.37", true)] {
+            let flags = format!("--emulated-version={version} --feature-gates=GenericWorkload=true");
+            let (_, messages) = messages(&flags);
+            assert_eq!(
+                messages.iter().any(|message| message.contains("would wait")),
+                is_missing,
+                "{version}"
+            );
+        }
     }
 
     #[test]

@@ -302,7 +302,12 @@ fn explain(remark: &ValueRemark, own: KubernetesVersion) -> Option<(Severity, St
         ValueRemark::UnknownFields => (
             Severity::Note,
             "fields that this version of Kubernetes does not have".to_owned(),
-            "nothing to do: they are not served, and an update of an object in protobuf keeps them",
+            "nothing to do: they are not served, and an update keeps them",
+        ),
+        ValueRemark::LostFields => (
+            Severity::Warning,
+            "the next write drops fields that this version of Kubernetes does not have".to_owned(),
+            "if a later version of Kubernetes has written these objects, run Pintle as that version",
         ),
         ValueRemark::StaleEncryption => (
             Severity::Note,

@@ -19,6 +19,9 @@ const PRIVILEGES: [(Gate, &str); 3] = [
     (Gate::UserNamespacesSupport, "pods can set `hostUsers: false`, which relaxes pod security"),
 ];
 
+/// Gates that add resources which this server lacks in some version. A component with such a gate waits for their lists.
+const WITH_RESOURCES: [Gate; 3] = [Gate::CompositePodGroup, Gate::EvictionRequestAPI, Gate::GenericWorkload];
+
 /// Settings of `--feature-gates`. The last setting of a gate counts.
 #[derive(Clone, Debug, Default)]
 pub struct GateFlag {
@@ -70,6 +73,14 @@ impl GateFlag {
             }
         }
         resolved
+    }
+
+    /// The gates with which kube-apiserver would serve resources that this server lacks.
+    pub fn missing_resources(&self, version: EffectiveVersion) -> Vec<Gate> {
+        let gates = self.resolve(version).gates;
+        let is_requested =
+            |gate: Gate| History::of(gate).at(version).is_some() && self.setting(gate, version) == Some(true);
+        WITH_RESOURCES.into_iter().filter(|gate| is_requested(*gate) && !gates.is_enabled(*gate)).collect()
     }
 
     /// Setting of a gate: by its name, or else by `AllAlpha` or `AllBeta`.

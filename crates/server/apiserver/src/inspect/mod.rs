@@ -19,8 +19,8 @@ use pintle_config::Config;
 use pintle_encryption::Encryption;
 use pintle_meta::Value;
 use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL};
-use pintle_schema::form::{self, StoredError};
-use pintle_schema::protobuf::{self, Envelope, MAGIC};
+use pintle_schema::form::{self, StoredAs, StoredError, UnknownFields};
+use pintle_schema::protobuf::{Envelope, MAGIC};
 use pintle_schema::resource::Storage;
 use pintle_schema::{Resource, decode};
 use std::collections::HashMap;
@@ -37,6 +37,7 @@ const REVISION: u64 = 1;
 /// Reader of the stored values of one cluster.
 pub struct ValueInspector {
     storage_prefix: String,
+    stored_as: StoredAs,
     encryption: Arc<Encryption>,
     /// Built-in resources and those of the CRDs so far, by the prefix of their keys.
     resources: HashMap<String, Arc<Resource>>,
@@ -77,6 +78,8 @@ pub enum ValueRemark {
     OtherVersion(String),
     /// It has fields that its built-in type lacks.
     UnknownFields,
+    /// It has such fields, and its next write drops them.
+    LostFields,
     /// It would be encrypted differently now.
     StaleEncryption,
 }
@@ -90,6 +93,7 @@ impl ValueInspector {
     pub async fn new(config: &Config, change: Option<VersionChange>) -> Result<ValueInspector, StartError> {
         let mut inspector = ValueInspector {
             storage_prefix: config.storage_prefix.clone(),
+            stored_as: config.stored_as,
             encryption: Encryption::start(config).await?,
             resources: HashMap::new(),
             change,
@@ -155,7 +159,8 @@ impl ValueInspector {
             Err(error) => return vec![ValueRemark::Undecodable(reason(&error))],
         };
 
-        let mut remarks = Vec::from_iter(remark_on_form(resource, &bytes));
+        let mut remarks = Vec::from_iter(remark_on_version(resource, &bytes));
+        remarks.extend(self.remark_on_fields(resource, &bytes));
         remarks.extend(uncompiled::fields(resource, &object).into_iter().map(ValueRemark::Uncompiled));
         if let Some(change) = &self.change {
             remarks.extend(change.remarks(resource, &bytes));
@@ -175,6 +180,18 @@ impl ValueInspector {
             }
         }
         remarks
+    }
+
+    fn remark_on_fields(&self, resource: &Resource, bytes: &[u8]) -> Option<ValueRemark> {
+        if resource.is_custom() {
+            return None;
+        }
+        match form::unknown_fields(resource, storage_of(resource), bytes, self.stored_as) {
+            Ok(UnknownFields::None) => None,
+            Ok(UnknownFields::Kept) => Some(ValueRemark::UnknownFields),
+            Ok(UnknownFields::Lost) => Some(ValueRemark::LostFields),
+            Err(error) => Some(ValueRemark::Undecodable(reason(&error))),
+        }
     }
 
     /// Adds a stored resource. Of those that share their keys, as Events do, the first one stays.
@@ -210,33 +227,18 @@ fn decode_object(resource: &Resource, bytes: &[u8]) -> Result<Value, StoredError
     form::from_stored(resource, storage, version.expect("a resource has a version"), bytes, REVISION)
 }
 
-/// Remark on the version or the fields of bytes that can be decoded.
-fn remark_on_form(resource: &Resource, bytes: &[u8]) -> Option<ValueRemark> {
-    let storage = storage_of(resource);
-    let storage_version = storage.kind.group_version().to_string();
-
-    if resource.is_custom() {
-        let version = form::custom_version(resource, bytes)?.group_version().to_string();
-        if version == storage_version {
-            return None;
-        }
-        return Some(ValueRemark::OtherVersion(version));
-    }
-
-    let envelope = if bytes.starts_with(MAGIC) { Envelope::read(bytes).ok() } else { None };
-    let version = match &envelope {
-        Some(envelope) => envelope.api_version.to_string(),
-        None => decode::type_meta(bytes).ok()?.api_version.to_string(),
+/// Remark on the version of bytes that can be decoded.
+fn remark_on_version(resource: &Resource, bytes: &[u8]) -> Option<ValueRemark> {
+    let version = if resource.is_custom() {
+        form::custom_version(resource, bytes)?.group_version().to_string()
+    } else if bytes.starts_with(MAGIC) {
+        Envelope::read(bytes).ok()?.api_version.to_string()
+    } else {
+        decode::type_meta(bytes).ok()?.api_version.to_string()
     };
-    if version != storage_version {
-        return Some(ValueRemark::OtherVersion(version));
-    }
 
-    let has_unknown = match &envelope {
-        Some(envelope) => protobuf::has_unknown(&storage.schema, envelope.raw).ok()?,
-        None => !decode::json(bytes, &storage.schema).ok()?.strict.is_empty(),
-    };
-    if has_unknown { Some(ValueRemark::UnknownFields) } else { None }
+    let storage_version = storage_of(resource).kind.group_version().to_string();
+    (version != storage_version).then_some(ValueRemark::OtherVersion(version))
 }
 
 /// Kind of a decoding error. Of the value, it has only `apiVersion` and `kind`.
