@@ -6,9 +6,12 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{Cluster, Identity, Protocol, Server};
 use serde_json::json;
+use std::time::Duration;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
+
+const EVENT_TIMEOUT: Duration = Duration::from_secs(120);
 
 type Socket = WebSocketStream<pintle_tests::Tls>;
 
@@ -123,5 +126,27 @@ async fn noisy_namespace_expires_no_watch_whose_field_selector_names_another() {
         let events =
             cluster.send("GET", &format!("/api/v1/configmaps?watch=1&timeoutSeconds=2&{query}"), "").await;
         assert!(events.text().contains(expected), "{namespace}: {}", events.text());
+    }
+}
+
+#[tokio::test]
+async fn waiting_watch_is_woken_by_each_kind_of_label_selector() {
+    let server = Server::start();
+    let mut client = server.connect(Identity::Admin, Protocol::H2).await;
+    let before = client.create(CONFIG_MAPS, &named("before")).await;
+    let version = before.text_at(&["metadata", "resourceVersion"]);
+
+    let mut sockets = Vec::new();
+    for selector in ["app", "!tier", "app=b", "app!=a", "app+in+(a,b,c)", "app+notin+(a,c)", "size%3E1,app=b"]
+    {
+        let watch = format!("{CONFIG_MAPS}?watch=1&resourceVersion={version}&labelSelector={selector}");
+        sockets.push((selector, open(&server, &watch, &[]).await.unwrap().0));
+    }
+
+    let object = json!({"metadata": {"name": "selected", "labels": {"app": "b", "size": "2"}}});
+    client.create(CONFIG_MAPS, &object).await;
+    for (selector, mut socket) in sockets {
+        let added = tokio::time::timeout(EVENT_TIMEOUT, event(&mut socket)).await.expect(selector);
+        assert_eq!(added.text_at(&["object", "metadata", "name"]), "selected", "{selector}");
     }
 }
