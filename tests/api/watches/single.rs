@@ -150,3 +150,39 @@ async fn waiting_watch_is_woken_by_each_kind_of_label_selector() {
         assert_eq!(added.text_at(&["object", "metadata", "name"]), "selected", "{selector}");
     }
 }
+
+#[tokio::test]
+async fn watches_share_an_event_only_in_the_same_format() {
+    let server = Server::start();
+    let mut client = server.connect(Identity::Admin, Protocol::H2).await;
+    let mut versions = Vec::new();
+    for name in ["a", "b", "c"] {
+        let created = client.create(CONFIG_MAPS, &named(name)).await;
+        versions.push(created.text_at(&["metadata", "resourceVersion"]).to_owned());
+    }
+
+    // Each watch finds the events that the watches before it have encoded.
+    for (kind, version, included, included_kind) in [
+        ("PartialObjectMetadata", "v1", "None", ""),
+        ("PartialObjectMetadata", "v1beta1", "None", ""),
+        ("Table", "v1", "Object", "ConfigMap"),
+        ("Table", "v1", "Metadata", "PartialObjectMetadata"),
+        ("Table", "v1", "None", ""),
+        ("Table", "v1beta1", "None", ""),
+    ] {
+        let accept = format!("application/json;as={kind};v={version};g=meta.k8s.io");
+        for (start, events) in [(&versions[0], 2), (&versions[1], 1)] {
+            let watch = format!("{CONFIG_MAPS}?watch=1&resourceVersion={start}&includeObject={included}");
+            let (mut socket, _) = open(&server, &watch, &[("accept", &accept)]).await.unwrap();
+
+            for number in 0..events {
+                let object = &event(&mut socket).await["object"];
+                assert_eq!(object.text_at(&["kind"]), kind);
+                assert_eq!(object.text_at(&["apiVersion"]), format!("meta.k8s.io/{version}"));
+                assert_eq!(object.items_at(&["columnDefinitions"]).is_empty(), kind != "Table" || number > 0);
+                let row = object.items_at(&["rows"]).first();
+                assert_eq!(row.map_or("", |row| row.text_at(&["object", "kind"])), included_kind);
+            }
+        }
+    }
+}

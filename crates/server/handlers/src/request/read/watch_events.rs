@@ -31,8 +31,8 @@ const HANDOVER_SPREAD: Duration = Duration::from_secs(4);
 /// Encoded events of one watch. What a shared event does not need is boxed, so that it touches little memory.
 pub(super) struct WatchEvents {
     watcher: Watcher,
-    /// `None` if the events are encoded for this watch alone.
-    shared_format: Option<EventFormat>,
+    /// Format of the next event.
+    format: EventFormat,
     encoder: Box<ResponseEncoder>,
     metrics: WatchMetrics,
     /// Its entry in the list of open watches.
@@ -91,7 +91,7 @@ impl WatchEvents {
 
         WatchEvents {
             watcher,
-            shared_format: encoder.shared_event_format(),
+            format: encoder.event_format(true),
             encoder: Box::new(encoder),
             metrics,
             _listed: None,
@@ -126,18 +126,19 @@ impl WatchEvents {
     /// Polls for an event that another watch has encoded. `None` means that there is work for
     /// [`poll_next`](Self::poll_next).
     pub(super) fn poll_shared(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let Some(format) = &self.shared_format else { return Poll::Ready(None) };
-        if self.is_over || self.streak >= STREAK_MAX {
+        // The watcher knows neither what these selectors leave out, nor that its last event is not sent yet.
+        let needs_webhook = self.selection.is_some() || self.converting.is_some();
+        if needs_webhook || self.is_over || self.streak >= STREAK_MAX {
             return Poll::Ready(None);
         }
 
-        match self.watcher.poll_encoded(format, cx) {
+        match self.watcher.poll_encoded(&self.format, cx) {
             Poll::Ready(Some(event)) => {
                 // The connection and the CPU turns limit shared events. They count only to reach an interrupt.
                 if self.watcher.has_interrupt() {
                     self.streak += 1;
                 }
-                self.is_first = false;
+                self.note_sent();
                 self.metrics.event(event.revision, Some(event.received), event.bytes.len());
                 Poll::Ready(Some(event.bytes))
             }
@@ -174,7 +175,7 @@ impl WatchEvents {
                     Ok(None) => continue,
                     Err(status) => self.error(&status),
                 };
-                self.is_first = false;
+                self.note_sent();
                 return Poll::Ready(Some(bytes));
             }
 
@@ -196,11 +197,18 @@ impl WatchEvents {
             };
 
             if let Some(bytes) = bytes {
-                self.is_first = false;
+                self.note_sent();
                 return Poll::Ready(Some(bytes));
             }
         }
         Poll::Ready(None)
+    }
+
+    fn note_sent(&mut self) {
+        if self.is_first {
+            self.is_first = false;
+            self.format = self.encoder.event_format(false);
+        }
     }
 
     fn convert(&self, event: WatchEvent) -> BoxFuture<'static, Result<Option<WatchEvent>, Status>> {
@@ -254,12 +262,7 @@ impl WatchEvents {
 
     fn event(&mut self, event: &WatchEvent) -> Bytes {
         let encode = || self.encoder.event(event.kind, &event.entry, event.revision, self.is_first);
-        let encoded = match &self.shared_format {
-            Some(format) => self.watcher.encode_once(event, format, encode),
-            None => encode(),
-        };
-
-        match encoded {
+        match self.watcher.encode_once(event, &self.format, encode) {
             Ok(bytes) => {
                 self.metrics.event(event.revision, event.received, bytes.len());
                 bytes

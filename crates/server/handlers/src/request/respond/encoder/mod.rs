@@ -237,18 +237,23 @@ impl ResponseEncoder {
         })
     }
 
-    /// Format of the watch events if they can be shared with other watches: whole objects that no webhook
-    /// converts.
-    pub(crate) fn shared_event_format(&self) -> Option<EventFormat> {
-        if self.negotiated.shape != As::Object || self.has_webhook() {
-            return None;
-        }
+    /// Everything that [`event`](Self::event) reads of the request. Watches with the same format share their events.
+    pub(crate) fn event_format(&self, first: bool) -> EventFormat {
+        let (shape, meta_version) = match &self.negotiated.shape {
+            As::Object => (0, ""),
+            As::Partial(version) | As::PartialList(version) => (1, version.as_str()),
+            // Only the first event of a table has its columns.
+            As::Table(version) if first => (2, version.as_str()),
+            As::Table(version) => (3, version.as_str()),
+        };
+        debug_assert!(matches!(meta_version, "" | "v1" | "v1beta1"), "each version needs its own number");
 
-        Some(EventFormat {
-            media_type: self.event_form() as u32,
+        let parts = [self.event_form() as u8, shape, u8::from(meta_version == "v1"), self.include as u8];
+        EventFormat {
+            media_type: u32::from_le_bytes(parts),
             generation: self.endpoint.resource.generation,
             version: self.group_version.clone(),
-        })
+        }
     }
 
     /// Encodes a watch event for `entry` at `revision`. `first`: it is the first event of the watch.
