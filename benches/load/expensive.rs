@@ -134,6 +134,6 @@ fn object(name: &str, field: &str) -> String {
 }
 
 /// The item this many times, with commas between.
-fn repeated(item: &str, count: usize) -> String {
+pub(crate) fn repeated(item: &str, count: usize) -> String {
     vec![item; count].join(",")
 }

@@ -1,5 +1,5 @@
 //! Load generator for any Kubernetes API server: requests, lists, leases and watches, with the CPU time and memory of
-//! the server. It has a single thread, to leave the other cores to the server; only `flood-bench` adds two.
+//! the server. It has a single thread, to leave the other cores to the server; only `flood-bench` and `matrix` add more.
 //!
 //! A command and its flags are in one module. All send their requests through `client`. Those that start their own
 //! servers do so with `control_plane`.
@@ -23,6 +23,7 @@ mod lists;
 mod livez;
 mod machine;
 mod manifests;
+mod matrix;
 mod measure;
 mod namespaces;
 mod objects;
@@ -33,6 +34,7 @@ mod report;
 mod requests;
 mod retry;
 mod soak;
+mod thread;
 mod watchers;
 mod webhook;
 
@@ -48,6 +50,7 @@ use flood_bench::FloodArgs;
 use lists::Lists;
 use livez::Livez;
 use machine::Machine;
+use matrix::MatrixArgs;
 use measure::Measured;
 use report::{OutputArgs, write_report};
 use requests::{Requests, Verb};
@@ -126,6 +129,8 @@ enum Work {
     ApiBench(ApiBenchArgs),
     /// Start API servers, and measure the latency of one client while another one floods them
     FloodBench(FloodArgs),
+    /// Start API servers, and check their limits under each kind of expensive request
+    Matrix(MatrixArgs),
     /// Delete all namespaces and objects that this program has created
     Clean,
 }
@@ -168,6 +173,7 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         }
         Work::ApiBench(bench) => return run_benchmark(api_bench::run(bench), args).await,
         Work::FloodBench(bench) => return run_benchmark(flood_bench::run(bench), args).await,
+        Work::Matrix(matrix) => return run_benchmark(matrix::run(matrix), args).await,
         Work::Clean => {
             let namespaces = clean::run(&endpoint(&args.endpoint).await?).await?;
             println!("deleted the contents of {namespaces} namespaces, which are now terminating");

@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::manifests::{manifest, named};
 use crate::objects::{self, NAMESPACE, is_managed};
 use pintle_meta::{Object, Value};
+use pintle_soak::Call;
 
 /// Creates missing namespaces, and returns their names. Skips the names of namespaces that this program has not
 /// created, and of terminating ones, which exist until a controller has deleted their contents.
@@ -34,6 +35,24 @@ pub(crate) async fn create_namespace(client: &mut Client, name: &str) -> Result<
 
     let accounts = format!("/api/v1/namespaces/{name}/serviceaccounts");
     client.ensure(&Json.create(accounts, &named("ServiceAccount", "default"))?).await
+}
+
+/// Creates a namespace, and a service account that may do everything in it. Returns its token.
+pub(crate) async fn create_user(admin: &mut Client, namespace: &str) -> Result<String, Failure> {
+    admin.must(&Json.create("/api/v1/namespaces", &objects::namespace(namespace))?).await?;
+
+    let accounts = format!("/api/v1/namespaces/{namespace}/serviceaccounts");
+    admin.must(&Call::create(accounts, r#"{"metadata":{"name":"web"}}"#)).await?;
+
+    let bindings = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/rolebindings");
+    let binding = r#"{
+        "metadata": {"name": "web"},
+        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "ServiceAccount", "name": "web"}]
+    }"#;
+    admin.must(&Call::create(bindings, binding)).await?;
+
+    request_token(admin, namespace, "web").await
 }
 
 /// Returns a token of a service account, which is valid for a week.

@@ -5,7 +5,7 @@
 use crate::client::Client;
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
-use crate::namespaces::request_token;
+use crate::namespaces::create_user;
 use crate::progress::for_each;
 use crate::retry::retry;
 use crate::webhook::Webhook;
@@ -94,24 +94,6 @@ pub(super) fn pod_path(namespace: &str, number: usize) -> String {
 /// Request that the slow webhook admits.
 pub(super) fn create_config_map() -> Call {
     Call::create("/api/v1/namespaces/flood/configmaps", r#"{"metadata":{"generateName":"slow-"}}"#)
-}
-
-/// Creates a namespace, and a service account that may do everything in it. Returns its token.
-async fn create_user(admin: &mut Client, namespace: &str) -> Result<String, Failure> {
-    admin.must(&Call::create("/api/v1/namespaces", &json!({"metadata": {"name": namespace}}))).await?;
-
-    let accounts = format!("/api/v1/namespaces/{namespace}/serviceaccounts");
-    admin.must(&Call::create(accounts, r#"{"metadata":{"name":"web"}}"#)).await?;
-
-    let bindings = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/rolebindings");
-    let binding = r#"{
-        "metadata": {"name": "web"},
-        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
-        "subjects": [{"kind": "ServiceAccount", "name": "web"}]
-    }"#;
-    admin.must(&Call::create(bindings, binding)).await?;
-
-    request_token(admin, namespace, "web").await
 }
 
 async fn create_pods(admin: &Client, namespace: &str, count: usize) -> Result<(), Failure> {

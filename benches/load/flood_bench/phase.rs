@@ -9,6 +9,7 @@ use super::victim::{self, Running};
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::progress::bar;
+use crate::thread::Thread;
 use pintle_benches::usage;
 use std::io;
 use std::sync::Arc;
@@ -160,32 +161,6 @@ async fn wait(seconds: u16, message: &'static str) {
         progress.set_position(started.elapsed().as_millis() as u64);
     }
     progress.finish_and_clear();
-}
-
-/// Thread with its own runtime. Its connections are closed when its work ends.
-struct Thread(oneshot::Receiver<Result<(), Failure>>);
-
-impl Thread {
-    fn spawn(
-        name: &str,
-        work: impl AsyncFnOnce() -> Result<(), Failure> + Send + 'static,
-    ) -> io::Result<Thread> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (sender, receiver) = oneshot::channel();
-
-        std::thread::Builder::new().name(name.to_owned()).spawn(move || {
-            let result = runtime.block_on(work());
-            drop(runtime);
-
-            // Nobody waits for the result after another error.
-            let _ = sender.send(result);
-        })?;
-        Ok(Thread(receiver))
-    }
-
-    async fn join(self) -> Result<(), Failure> {
-        self.0.await.expect("the thread doesn't panic")
-    }
 }
 
 /// CPU usage of a process since a point in time.

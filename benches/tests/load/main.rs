@@ -203,3 +203,22 @@ fn is_page(path: &Path) -> bool {
     let page = std::fs::read_to_string(path).unwrap();
     page.starts_with("<!doctype html>") && page.contains("<svg")
 }
+
+#[tokio::test]
+async fn matrix_passes_a_shared_event_and_fails_beyond_a_limit() {
+    for (flags, code, verdict) in [
+        (
+            "--verbs=event --formats=metadata,table --shapes=many-values --clients=50",
+            0,
+            "all 2 cells have passed",
+        ),
+        ("--verbs=get --formats=json --shapes=rules --clients=1 --threads=1", 1, "FAILED: threads"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));
+        command.args(["matrix", "--pintle"]).arg(pintle_tests::pintle()).args(flags.split(' '));
+
+        let ended = program::run(command, "", 5 * RUN_MAX).await;
+        assert_eq!(ended.code, Some(code), "{ended:#?}");
+        assert!(ended.stdout.contains(verdict), "{ended:#?}");
+    }
+}

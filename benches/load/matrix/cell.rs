@@ -1,0 +1,120 @@
+//! The cells of the matrix, and the request of each.
+
+use super::shape::{NAME, Shape};
+use crate::expensive::TABLE;
+use clap::ValueEnum;
+use pintle_soak::Call;
+use pintle_soak::media_type::{APPLY, JSON, MERGE_PATCH, PROTOBUF};
+use std::fmt;
+
+pub(super) const NEW_LABEL: &str = r#"{"metadata":{"labels":{"changed":"yes"}}}"#;
+
+/// Each of the clients sends the same request once, and all do so at the same time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cell {
+    pub(super) verb: Verb,
+    pub(super) format: Format,
+    pub(super) shape: Shape,
+    pub(super) clients: usize,
+}
+
+/// All writes are dry runs, so that each of them does the whole work, and none conflicts with another.
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+pub(super) enum Verb {
+    Get,
+    List,
+    /// A watch, until its initial event
+    Watch,
+    /// One change for watches that are open already
+    Event,
+    Create,
+    Update,
+    Patch,
+    Apply,
+    Delete,
+    /// A patch of the subresource `status`
+    Status,
+    /// A get of the subresource `scale`
+    Scale,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+pub(super) enum Format {
+    Json,
+    Protobuf,
+    Yaml,
+    Table,
+    Metadata,
+    /// JSON in a version that is not the stored one
+    OtherVersion,
+}
+
+impl Cell {
+    /// Whether the API has this combination.
+    pub(super) fn exists(self) -> bool {
+        let is_custom = self.shape.is_custom();
+        let has_verb = is_custom || !matches!(self.verb, Verb::Status | Verb::Scale);
+        let has_format = match self.format {
+            Format::Protobuf => !is_custom,
+            Format::OtherVersion => is_custom,
+            Format::Yaml => !self.is_watch(),
+            Format::Json | Format::Table | Format::Metadata => true,
+        };
+        has_verb && has_format
+    }
+
+    pub(super) fn is_watch(self) -> bool {
+        matches!(self.verb, Verb::Watch | Verb::Event)
+    }
+
+    /// `resource_version` is that of the stored object.
+    pub(super) fn request(self, resource_version: &str) -> Call {
+        let version = if self.format == Format::OtherVersion { "v2" } else { "v1" };
+        let collection = self.shape.collection(version);
+        let object = format!("{collection}/{NAME}");
+        let dry_run = |path: &str| format!("{path}?dryRun=All&fieldManager=matrix");
+        let write = |name: &str, resource_version: &str| self.shape.create(version, name, resource_version);
+
+        let call = match self.verb {
+            Verb::Get => Call::get(object),
+            Verb::List => Call::get(collection),
+            Verb::Watch => Call::get(format!("{collection}?watch=1")),
+            Verb::Event => Call::get(format!("{collection}?watch=1&resourceVersion={resource_version}")),
+            Verb::Create => Call { path: dry_run(&collection), ..write("new", "") },
+            Verb::Update => {
+                Call { method: http::Method::PUT, path: dry_run(&object), ..write(NAME, resource_version) }
+            }
+            Verb::Patch => Call::patch(dry_run(&object), MERGE_PATCH, NEW_LABEL),
+            Verb::Apply => Call::patch(dry_run(&object) + "&force=true", APPLY, write(NAME, "").body),
+            Verb::Delete => Call::delete(dry_run(&object)),
+            Verb::Status => {
+                Call::patch(dry_run(&(object + "/status")), MERGE_PATCH, r#"{"status":{"replicas":1}}"#)
+            }
+            Verb::Scale => Call::get(object + "/scale"),
+        };
+        call.accept(self.media_type())
+    }
+
+    fn media_type(self) -> &'static str {
+        match self.format {
+            Format::Json | Format::OtherVersion => JSON,
+            Format::Protobuf => PROTOBUF,
+            Format::Yaml => "application/yaml",
+            Format::Table => TABLE,
+            Format::Metadata if self.verb == Verb::List => {
+                "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
+            }
+            Format::Metadata => "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io",
+        }
+    }
+}
+
+impl fmt::Display for Cell {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:7}{:14}{:14}{:7}", name(&self.verb), name(&self.format), name(&self.shape), self.clients)
+    }
+}
+
+fn name(value: &impl ValueEnum) -> String {
+    value.to_possible_value().expect("no variant is skipped").get_name().to_owned()
+}
