@@ -202,7 +202,7 @@ async fn apply_returns_a_warning_for_each_duplicate_key() {
 }
 
 #[tokio::test]
-async fn map_applied_empty_stays_after_losing_its_last_member() {
+async fn map_that_loses_its_last_member_is_empty_or_null_as_applied() {
     let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let path = "/apis/apps/v1/namespaces/default/deployments/d";
@@ -217,5 +217,13 @@ async fn map_applied_empty_stays_after_losing_its_last_member() {
     let left = client.apply(path, "x", &config(json!({}))).await;
     let container = &left["spec"]["template"]["spec"]["containers"].as_list().unwrap()[0];
     assert_eq!(container["securityContext"], Value::map());
+
+    // An empty profile would be invalid.
+    client.apply(path, "x", &config(json!({"seccompProfile": {"type": "RuntimeDefault"}}))).await;
+    let left = client.apply(path, "x", &config(json!({"seccompProfile": null}))).await;
+    assert_eq!(
+        left.items_at(&["spec", "template", "spec", "containers"])[0]["securityContext"],
+        Value::map()
+    );
     server.stop().await;
 }

@@ -54,6 +54,9 @@ ungated_changes! {
 
     // Kubernetes 1.36
 
+    /// A map or list stays empty when an apply removes its last member, unless the apply sets it to `null`. In other
+    /// versions it always becomes `null`.
+    ApplyKeepsEmptiedCollections: 36..37;
     /// An init container that is no sidecar can't have the resize policy `RestartContainer`.
     InitContainerResizeCannotRestart: 36..;
     /// A number in a custom object must be in the range of its type and its format, such as `int32`.

@@ -138,7 +138,7 @@ fn merge_and_prune(
     managers.0.insert(writer.clone(), ManagedSet { fields, api_version: write.api_version.into(), time });
 
     let document = match last_set {
-        Some(last_set) if !last_set.fields.is_empty() => prune(write, document, &managers, last_set)
+        Some(last_set) if !last_set.fields.is_empty() => prune(write, document, config, &managers, last_set)
             .map_err(|error| error.within("failed to prune fields"))?,
         _ => document,
     };

@@ -7,7 +7,8 @@ use super::managers::{ManagedFields, ManagedSet};
 use super::shape::{FieldType, Shape, item_element};
 use super::{FieldSet, fields_of};
 use crate::types::{ListType, Struct};
-use pintle_meta::{List, Map, Value};
+use pintle_meta::{KubernetesVersion, List, Map, UngatedChange, Value};
+use std::collections::BTreeMap;
 
 /// Removes from `merged` what only the previous apply, `last_set`, owned. `managers` have the new fields of the
 /// applier.
@@ -19,6 +20,7 @@ use pintle_meta::{List, Map, Value};
 pub(super) fn prune(
     write: &Write<'_>,
     merged: Value,
+    config: &Value,
     managers: &ManagedFields,
     last_set: &ManagedSet,
 ) -> Result<Value, ManagedFieldsError> {
@@ -35,8 +37,11 @@ pub(super) fn prune(
     let schema = describing_schema(write, &schema, &merged);
     let last_set = last_set.fields.with_named_fields(schema);
 
-    let mut documents =
-        Documents { version, merged: merged.clone(), pruned: remove_fields(schema, &merged, &last_set) };
+    let mut documents = Documents {
+        version,
+        merged: merged.clone(),
+        pruned: remove_fields(schema, &merged, &last_set, write.kubernetes),
+    };
     for version in versions_of(managers, version) {
         let result = documents.add_back_owned(write, managers, version);
         result.map_err(|error| error.within("failed add back owned items"))?;
@@ -50,7 +55,33 @@ pub(super) fn prune(
     // Only fields that the applier owned can be removed.
     let removed =
         all_fields(schema, &merged).difference(&all_fields(schema, &pruned)).intersection(&last_set);
-    write.convert(&remove_fields(schema, &merged, &removed), version, write.api_version)
+    let rest = remove_fields(schema, &merged, &removed, write.kubernetes);
+    let rest = write.convert(&rest, version, write.api_version)?;
+    Ok(with_applied_nulls(Shape::Struct(write.schema), &rest, config).unwrap_or(rest))
+}
+
+/// Turns an emptied map or list into null where the apply has null. `None` if there is no such place. For example,
+/// `livenessProbe: null` has to remove the probe, because an empty probe is invalid.
+fn with_applied_nulls(shape: Shape<'_>, value: &Value, config: &Value) -> Option<Value> {
+    match (shape, value, config) {
+        (_, Value::Map(_) | Value::List(_), Value::Null) => value.is_empty().then_some(Value::Null),
+        (_, Value::Map(members), Value::Map(applied)) => {
+            let replace = |name: &str, member: &Value| {
+                with_applied_nulls(shape.member(name)?.shape(), member, applied.get(name)?)
+            };
+            members.replaced(replace).map(Value::Map)
+        }
+        (Shape::List(ty), Value::List(items), Value::List(applied)) => {
+            let key = |item: &Value| item_element(ty, item).ok();
+            let applied: BTreeMap<_, _> =
+                applied.iter().filter_map(|item| Some((key(item)?, item))).collect();
+            let replace = |item: &Value| {
+                with_applied_nulls(FieldType::of(&ty.item).shape(), item, applied.get(&key(item)?)?)
+            };
+            items.replaced(replace).map(Value::List)
+        }
+        _ => None,
+    }
 }
 
 /// The schema by which a converted document is pruned: that of its version, unless only that of the write has all its
@@ -112,7 +143,8 @@ impl<'a> Documents<'a> {
         let sets = managers.0.values().filter(|manager_set| manager_set.api_version == version);
         let managed = sets.fold(FieldSet::new(), |all, manager_set| all.union(manager_set.fields.clone()));
         let kept = all_fields(schema, &pruned).union(managed.with_named_fields(schema));
-        let pruned = remove_fields(schema, &merged, &all_fields(schema, &merged).difference(&kept));
+        let pruned =
+            remove_fields(schema, &merged, &all_fields(schema, &merged).difference(&kept), write.kubernetes);
 
         *self = Documents { version, merged, pruned };
         Ok(())
@@ -125,43 +157,51 @@ fn all_fields(schema: &Struct, document: &Value) -> FieldSet {
 }
 
 /// `document` of type `ty` without the fields in `set`. Maps and lists that become empty turn into null, so that an
-/// apply can clear a struct that has required fields. Like structured-merge-diff's typed.RemoveItems.
-fn remove_fields(ty: &Struct, document: &Value, set: &FieldSet) -> Value {
+/// apply can clear a struct that has required fields. As Kubernetes 1.36, they stay. Like
+/// structured-merge-diff's typed.RemoveItems.
+fn remove_fields(ty: &Struct, document: &Value, set: &FieldSet, version: KubernetesVersion) -> Value {
     match document.as_map() {
-        Some(map) if !set.is_empty() => Value::Map(remove_members(Shape::Struct(ty), map, set)),
+        Some(map) if !set.is_empty() => Value::Map(remove_members(Shape::Struct(ty), map, set, version)),
         _ => document.clone(),
     }
 }
 
 /// `value` without the fields in `set`.
-fn remove_from_value(field_type: FieldType<'_>, value: &Value, set: &FieldSet) -> Value {
+fn remove_from_value(
+    field_type: FieldType<'_>,
+    value: &Value,
+    set: &FieldSet,
+    version: KubernetesVersion,
+) -> Value {
     match (field_type.shape(), value) {
         (Shape::List(ty), Value::List(list)) if !field_type.is_atomic() => {
-            Value::List(remove_items(ty, list, set))
+            Value::List(remove_items(ty, list, set, version))
         }
         (Shape::List(_) | Shape::Any, Value::List(_)) => Value::List(List::new()),
         (Shape::Struct(_) | Shape::Map(_), Value::Map(_)) if field_type.is_atomic() => Value::map(),
         (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(map)) => {
-            Value::Map(remove_members(shape, map, set))
+            Value::Map(remove_members(shape, map, set, version))
         }
         _ => value.clone(),
     }
 }
 
-fn remove_items(ty: &ListType, list: &List, set: &FieldSet) -> List {
+fn remove_items(ty: &ListType, list: &List, set: &FieldSet, version: KubernetesVersion) -> List {
     let mut kept = List::new();
     for item in list {
         match item_element(ty, item).ok().and_then(|element| set.node(&element)) {
             None => kept.push(item.clone()),
             Some(node) if node.member => {}
-            Some(node) => kept.push(remove_from_value(FieldType::of(&ty.item), item, &node.children)),
+            Some(node) => {
+                kept.push(remove_from_value(FieldType::of(&ty.item), item, &node.children, version))
+            }
         }
     }
     kept
 }
 
 /// One pass over the members: single removals would take quadratic time in a large map.
-fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet) -> Map {
+fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet, version: KubernetesVersion) -> Map {
     let mut kept = map.clone();
     // An unchanged map stays shared in memory.
     if !set.names().any(|name| map.contains_key(name)) {
@@ -173,9 +213,10 @@ fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet) -> Map {
         Some(node) if node.member => false,
         Some(node) => {
             if let Some(field_type) = shape.member(name) {
-                let rest = remove_from_value(field_type, value, &node.children);
+                let rest = remove_from_value(field_type, value, &node.children, version);
                 let is_emptied = matches!(rest, Value::Map(_) | Value::List(_)) && rest.is_empty();
-                *value = if is_emptied { Value::Null } else { rest };
+                let keeps_empty = UngatedChange::ApplyKeepsEmptiedCollections.applies(version);
+                *value = if is_emptied && !keeps_empty { Value::Null } else { rest };
             }
             true
         }
@@ -191,21 +232,26 @@ mod tests {
     use pintle_meta::value::{parse, to_json};
 
     #[test]
-    fn maps_that_become_empty_turn_into_null() {
+    fn maps_that_become_empty_stay_only_in_1_36() {
         let document = parse(
             br#"{"metadata":{"labels":{"a":"b"}},"spec":{"set":["p"],"items":[{"name":"i","size":1}]}}"#,
         );
-        let without = |set: &str| {
+        let without = |set: &str, minor: u8| {
             let set = fields_v1::from_document(&parse(set.as_bytes()).unwrap()).unwrap();
-            let rest = remove_fields(&kind(), document.as_ref().unwrap(), &set);
+            let rest =
+                remove_fields(&kind(), document.as_ref().unwrap(), &set, KubernetesVersion::new(minor));
             String::from_utf8(to_json(&rest)).unwrap()
         };
 
         let leaves = r#"{"f:metadata":{"f:labels":{"f:a":{}}},"f:spec":{"f:set":{"v:\"p\"":{}}}}"#;
-        let null = r#"{"metadata":{"labels":null},"spec":{"set":null,"items":[{"name":"i","size":1}]}}"#;
-        assert_eq!(without(leaves), null);
+        let empty = r#"{"metadata":{"labels":{}},"spec":{"set":[],"items":[{"name":"i","size":1}]}}"#;
+        let null = empty.replace("{}", "null").replace("[]", "null");
+        assert_eq!(
+            [34, 35, 36, 37].map(|minor| without(leaves, minor)),
+            [null.as_str(), null.as_str(), empty, null.as_str()]
+        );
 
         let containers = r#"{"f:metadata":{"f:labels":{}},"f:spec":{"f:set":{},"f:items":{"k:{\"name\":\"i\"}":{"f:size":{}}}}}"#;
-        assert_eq!(without(containers), r#"{"metadata":{},"spec":{"items":[{"name":"i"}]}}"#);
+        assert_eq!(without(containers, 36), r#"{"metadata":{},"spec":{"items":[{"name":"i"}]}}"#);
     }
 }
