@@ -3,19 +3,33 @@
 use super::args::AcceptLossArgs;
 use super::print::outln;
 use pintle_command::failure::{Failure, failed};
-use pintle_raftstore::node::accept_loss;
+use pintle_raftstore::node::{accept_loss, accept_newest_files};
+use std::path::Path;
 
-/// Accepts the loss that the member has reported, and prints it.
+/// Prints what was accepted.
 pub(super) fn run(args: &AcceptLossArgs) -> Result<(), Failure> {
-    let Some(loss) = accept_loss(&args.directory).map_err(failed)? else {
-        let problem = format!("the member in {} has not reported a loss", args.directory.display());
+    if args.newest_files {
+        for file in accept_newest_files(&args.directory).map_err(failed)? {
+            outln!("Accepted {}.", file.display());
+        }
+        outln!("Start the member. It reports any log entries that it misses.");
+    } else {
+        accept_reported_loss(&args.directory)?;
+    }
+
+    outln!(
+        "Then restart all API servers and their controllers: revisions that they have seen may be used again."
+    );
+    Ok(())
+}
+
+fn accept_reported_loss(directory: &Path) -> Result<(), Failure> {
+    let Some(loss) = accept_loss(directory).map_err(failed)? else {
+        let problem = format!("the member in {} has not reported a loss", directory.display());
         return Err(Failure::with_help(problem, "start the member: it says what it has lost, if anything"));
     };
 
     outln!("Accepted the loss of {loss}.");
     outln!("A running member notices this within a few seconds; a stopped one does at its next start.");
-    outln!(
-        "Then restart all API servers and their controllers: revisions that they have seen may be used again."
-    );
     Ok(())
 }

@@ -402,6 +402,9 @@ pub(super) struct CheckArgs {
 /// Flags of `accept-loss`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct AcceptLossArgs {
+    /// Let a stopped member use its newest snapshot and state database, although they don't fit its other files
+    #[arg(long)]
+    pub(super) newest_files: bool,
     /// Path to the data directory of the member, which may be running
     #[arg(value_name = "DIR")]
     pub(super) directory: PathBuf,

@@ -44,10 +44,9 @@ pub enum DataDirError {
     ForeignPart(PathBuf),
     /// A copy was put over the directory, and a newer snapshot or state database is left. Contains its path.
     #[error(
-        "{} is newer than member.json, as after a copy was put over the data directory. To go back to that copy, move the \
-         data directory away, and put the copy in its place. If you have nothing better than this directory, remove \
-         the files `.stamp-*` in the directory of that file; the member may then lack acknowledged writes",
-        .0.display()
+        "{} is newer than member.json, as after a copy was put over the data directory. {}",
+        .0.display(),
+        super::recovery::stamps::CHOICES_AFTER_COPY
     )]
     NewerFile(PathBuf),
     /// The same may have happened to the files of a release that writes no stamps.

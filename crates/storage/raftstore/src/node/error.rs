@@ -186,8 +186,9 @@ pub enum FatalError {
     /// The leader lacks an entry that is committed on this member.
     #[error(
         "member {member:x} has committed entry {committed}, but the leader has entry {leaders}: the other members \
-         have lost writes that this one has. Keep a copy of its data directory if you need those writes. Then empty \
-         the directory and start the member again: it gets the data of the others"
+         have lost writes that this one has. To keep them, stop all members, start this one alone, save a backup \
+         from it, and restore that on all members. To give them up, move its data directory away and start the member \
+         again: it gets the data of the others"
     )]
     Contradicted {
         /// Member ID.

@@ -54,7 +54,7 @@ pub use leases::RemainingTtl;
 pub use member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
 pub use members::{PeerUrlError, parse_peer_url};
 pub use peer::{PeerAccess, PeerCall};
-pub use repairs::{Part, accept_loss, accept_loss_in};
+pub use repairs::{Part, accept_loss, accept_loss_in, accept_newest_files};
 pub use restore_guard::RestoreFault;
 pub use start::{Options, ResourceLimits, StartError};
 pub use telemetry::{METRIC_LABELS, describe};

@@ -2,12 +2,15 @@
 //! a loss that can't be repaired.
 
 use super::data_dir::DataDirError;
-use super::member_file::MemberFile;
+use super::local_data_dir::LocalDataDir;
+use super::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
 use super::recovery::State;
+use super::recovery::stamps::Stamps;
 use crate::files::{Files, SystemFiles, read_small_file, remove_if_exists};
 use serde::{Deserialize, Serialize};
 use std::io;
-use std::path::Path;
+use std::os::unix::fs::{MetadataExt, chown};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The file with which an operator accepts a loss. It repeats the description of that loss, so it accepts no other one.
@@ -67,7 +70,7 @@ impl MemberFile {
     }
 
     /// Whether an operator has accepted the loss that is described as `loss`. Blocks.
-    pub(super) fn is_accepted(&self, loss: &str) -> io::Result<bool> {
+    pub(crate) fn is_accepted(&self, loss: &str) -> io::Result<bool> {
         let accepted = read_small_file(&*self.directory, ACCEPTED_LOSS_FILE)?;
         Ok(accepted.is_ok_and(|accepted| accepted == loss.as_bytes()))
     }
@@ -98,15 +101,44 @@ impl MemberFile {
 pub fn accept_loss(path: &Path) -> Result<Option<String>, DataDirError> {
     let accepted = accept_loss_in(Arc::new(SystemFiles::existing(path)), path)?;
 
-    // An operator may be root, and the member must be able to read the file.
     if accepted.is_some() {
-        use std::os::unix::fs::{MetadataExt, chown};
-        let file = path.join(ACCEPTED_LOSS_FILE);
-        let owner = std::fs::metadata(path.join(super::MEMBER_FILE));
-        let changed = owner.and_then(|owner| chown(&file, Some(owner.uid()), None));
-        changed.map_err(|source| DataDirError::Io { path: file, source })?;
+        give_to(owner_of(path)?, path.join(ACCEPTED_LOSS_FILE))?;
     }
     Ok(accepted)
+}
+
+/// Lets the stopped member at `path` start with its newest snapshot and state database, although they don't fit its
+/// other files. Returns their paths.
+///
+/// # Errors
+/// [`DataDirError`], also if they are those of another data directory.
+pub fn accept_newest_files(path: &Path) -> Result<Vec<PathBuf>, DataDirError> {
+    let owner = owner_of(path)?;
+    let directory = LocalDataDir::lock_existing(path)?;
+    let member_file = MemberFile::read(Arc::new(SystemFiles::existing(path)), path)?;
+    if member_file.identity().is_none() {
+        return Err(member_file.unreadable());
+    }
+
+    let accepted = Stamps::new(&directory, Arc::new(member_file)).accept_newest();
+    for file in [MEMBER_FILE, MEMBER_COPY].map(|name| path.join(name)) {
+        if file.exists() {
+            give_to(owner, file)?;
+        }
+    }
+    accepted
+}
+
+/// The user ID of the member in a data directory.
+fn owner_of(data_dir: &Path) -> Result<u32, DataDirError> {
+    let path = data_dir.join(MEMBER_FILE);
+    let metadata = std::fs::metadata(&path).map_err(|source| DataDirError::Io { path, source })?;
+    Ok(metadata.uid())
+}
+
+/// An operator may be root, and the member must be able to read what the operator's command has written.
+fn give_to(owner: u32, path: PathBuf) -> Result<(), DataDirError> {
+    chown(&path, Some(owner), None).map_err(|source| DataDirError::Io { path, source })
 }
 
 /// As [`accept_loss`], for the files of a data directory. `path` is only for messages.

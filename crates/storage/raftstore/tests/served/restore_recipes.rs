@@ -5,7 +5,7 @@ use super::members::Members;
 use crate::fixtures::{get, in_process_options, put};
 use crate::{copy_directory, files_below};
 use pintle_raftstore::backup::{self, BackupError, RestoreOptions};
-use pintle_raftstore::node::{DataDirError, Node, StartError};
+use pintle_raftstore::node::{DataDirError, Node, StartError, accept_newest_files};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use std::fs;
@@ -200,6 +200,10 @@ async fn each_part_of_each_other_directory_is_refused() {
                 assert!(error.contains("mount"), "{error}");
                 assert_eq!(files_below(&mixed.path().join(part)), before);
 
+                if part != "log" && *own != never_started {
+                    assert!(accept_newest_files(mixed.path()).is_err());
+                }
+
                 let report = backup::check(mixed.path(), machine.0.path(), &mut |_, _, _| {}).unwrap();
                 assert!(matches!(report.expected_start, backup::ExpectedStart::Fails(_)), "{report:?}");
             }
@@ -220,6 +224,8 @@ async fn a_copy_over_later_files_is_refused_and_a_copy_over_earlier_files_starts
 
     copy_directory(&earlier, &directory);
     assert_refused(&directory, "newer than").await;
+    eventually!(accept_newest_files(&directory)).await;
+    assert_serves(&directory, "later").await;
 
     // This is the second run of an `rsync` that moves a member.
     copy_directory(&later, &earlier);
@@ -328,7 +334,7 @@ fn remove_stamps(directory: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_over_later_files_of_an_earlier_release_is_refused() {
+async fn a_copy_over_later_files_of_an_earlier_release_is_refused_until_they_are_accepted() {
     for later_file in ["snapshot", "state database", "snapshot and log segment"] {
         for copy_release in ["0.2.0", "current"] {
             let directory = TempDir::new().unwrap();
@@ -359,6 +365,9 @@ async fn a_copy_over_later_files_of_an_earlier_release_is_refused() {
                 let error = start(directory.path()).await.map(drop).expect_err(later_file).to_string();
                 assert!(error.contains("does not fit"), "{later_file}, {copy_release}: {error}");
             }
+
+            eventually!(accept_newest_files(directory.path())).await;
+            assert_serves(directory.path(), "later").await;
         }
     }
 }
@@ -382,30 +391,4 @@ async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority
     members.restart(follower).await;
     let read = eventually!(members.node(follower).range(&get("key")).await).await;
     assert_eq!(read.kvs[0].value, "latest");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_resort_of_each_error_leads_to_the_data_of_the_copy() {
-    let directory = TempDir::new().unwrap();
-    let copy = TempDir::new().unwrap();
-    write_with_snapshot(directory.path(), "earlier").await;
-    copy_directory(directory.path(), copy.path());
-
-    let node = start(directory.path()).await.unwrap();
-    eventually!(node.put(put("key", "later")).await).await;
-    node.snapshot_now().await.unwrap();
-    node.store().defragment().unwrap();
-    node.stop().await;
-    drop(node);
-    copy_directory(copy.path(), directory.path());
-
-    assert_refused(directory.path(), "remove the files `.stamp-*`").await;
-    remove_stamps(directory.path());
-    for name in ["first-leftover", "second-leftover"] {
-        let error = start(directory.path()).await.map(drop).unwrap_err().to_string();
-        assert!(error.contains("move that file out of"), "{error}");
-        let path = error.split(' ').find(|word| word.starts_with('/')).unwrap();
-        fs::rename(path, copy.path().join(name)).unwrap();
-    }
-    assert_serves(directory.path(), "earlier").await;
 }

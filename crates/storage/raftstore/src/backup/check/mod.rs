@@ -86,7 +86,7 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     let has_peers = !has_no_peers(&member_file.contents(), None, true);
     let expected_start = match identity {
         Some(_) => match check_parts(&directory, &member_file, &log, checker.found.state.flatten()) {
-            Ok(()) => checker.found.expected_start_with(&mut log, &member_file.contents()),
+            Ok(()) => checker.found.expected_start_with(&mut log, &member_file),
             Err(DataDirError::Leftover(leftover)) if leftover.is_ahead && has_peers => {
                 Ok(ExpectedStart::NeedsOthers(leftover.to_string()))
             }
@@ -289,7 +289,8 @@ impl FoundState {
     }
 
     /// What a start would do with this state and this log.
-    fn expected_start_with(&self, log: &mut FoundLog, member: &MemberJson) -> io::Result<ExpectedStart> {
+    fn expected_start_with(&self, log: &mut FoundLog, member_file: &MemberFile) -> io::Result<ExpectedStart> {
+        let member = &member_file.contents();
         let with_state = self.expected_start();
         let ExpectedStart::Starts(state) = with_state else { return Ok(with_state) };
         let applied = self.state.flatten().max(self.snapshots.first().map(|(_, last)| *last));
@@ -300,7 +301,9 @@ impl FoundState {
         let salvage = raft::salvage(log, applied)?;
         let has_other_members = member.state() != State::Alone && self.members.is_none();
         if has_no_peers(member, self.members.map(|(_, count)| count), has_other_members) {
-            if let Some(loss) = known_loss(log, &salvage, member) {
+            if let Some(loss) = known_loss(log, &salvage, member)
+                && !member_file.is_accepted(&loss)?
+            {
                 return Ok(ExpectedStart::Fails(format!(
                     "it has lost {loss}, and its cluster has no other member; restore a backup, or start it once and \
                      then accept the loss with `pintle ctl accept-loss`"

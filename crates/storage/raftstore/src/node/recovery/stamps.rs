@@ -25,6 +25,12 @@ use std::sync::Arc;
 
 const PREFIX: &str = ".stamp-";
 
+/// The choice that loses nothing comes first. A voter that goes back in time can make a cluster forget writes.
+pub(in crate::node) const CHOICES_AFTER_COPY: &str = "If another member has an intact directory, move this data directory away, and start all members: this one then \
+     gets the data, or says what to do. Otherwise choose: to go back to the copy, move the data directory away, and put \
+     the copy in its place. To go on with the newest files, save the directory, and run \
+     `pintle ctl accept-loss --newest-files DIRECTORY`; they may lack acknowledged writes";
+
 /// Whether a name in a data directory can hold data. The root of a new file system has `lost+found`.
 pub(crate) fn is_data(name: &str) -> bool {
     name != "lost+found" && Stamp::parse(name).is_none()
@@ -64,11 +70,8 @@ impl Stamp {
 /// A snapshot or a state database that may be of another history than the rest of its data directory.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{} does not fit the other files, as after a copy was put over the data directory. To go back to that copy, move the \
-     data directory away, and put the copy in its place. If there was no copy, and a release before 0.4.0 has used the \
-     directory last, start that release once. If you have nothing better than this directory, move that file out of it \
-     and keep it; the member may then lack acknowledged writes",
-    directory.join(name).display()
+    "{} does not fit the other files, as after a copy was put over the data directory. {CHOICES_AFTER_COPY}",
+directory.join(name).display()
 )]
 pub struct Leftover {
     pub(super) part: Part,
@@ -131,6 +134,24 @@ impl Stamps {
             }
         }
         Ok(None)
+    }
+
+    /// Makes `member.json` know the newest file of each part, because an operator has chosen them. Returns their paths.
+    pub(in crate::node) fn accept_newest(&self) -> Result<Vec<PathBuf>, DataDirError> {
+        let parts = self.parts.lock();
+        for part in parts.iter() {
+            part.check_directory(&part.names()?, &self.member_file)?;
+        }
+
+        let mut accepted = Vec::new();
+        for part in parts.iter() {
+            let Some((number, file)) = ranked(&part.names()?).pop() else { continue };
+            self.member_file.change(|contents| contents.raise_highest(part.part, number))?;
+            // `member.json` may be older than the ID in the stamps. The next start stamps the files again.
+            part.remove_stamps(|_| true)?;
+            accepted.push(part.path.join(file));
+        }
+        Ok(accepted)
     }
 
     /// Notes a snapshot in `member.json` before it gets this name, so that no crash makes it a [`Leftover`].
@@ -204,12 +225,7 @@ impl StampedPart {
         let names = self.names()?;
         let contents = member_file.contents();
 
-        for stamp in stamps_in(&names).filter(|stamp| names.contains(&stamp.file)) {
-            let has_other_id = contents.directory.is_some_and(|own| own != stamp.directory);
-            if has_other_id || member_file.identity().is_none() {
-                return Err(DataDirError::ForeignPart(self.path.clone()));
-            }
-        }
+        self.check_directory(&names, member_file)?;
 
         let known = match (contents.directory, self.part) {
             (Some(_), _) => contents.highest.get(&self.part).copied(),
@@ -221,6 +237,17 @@ impl StampedPart {
             Some(stamp) => Err(DataDirError::NewerFile(self.path.join(stamp.file))),
             None => Ok(()),
         }
+    }
+
+    fn check_directory(&self, names: &[String], member_file: &MemberFile) -> Result<(), DataDirError> {
+        let own_id = member_file.contents().directory;
+        for stamp in stamps_in(names).filter(|stamp| names.contains(&stamp.file)) {
+            let has_other_id = own_id.is_some_and(|own| own != stamp.directory);
+            if has_other_id || member_file.identity().is_none() {
+                return Err(DataDirError::ForeignPart(self.path.clone()));
+            }
+        }
+        Ok(())
     }
 
     fn add_stamp(&self, stamp: &Stamp) -> Result<(), DataDirError> {
