@@ -137,6 +137,7 @@ impl Simulation {
             error,
             StartError::LostEntries { .. }
                 | StartError::LostLog { .. }
+                | StartError::LostData { .. }
                 | StartError::NoSnapshot { .. }
                 | StartError::Waiting(_)
         );

@@ -263,7 +263,9 @@ fn unusable(directory: &Path, error: &node::StartError) -> Failure {
     match error {
         node::StartError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, IN_USE_HELP),
         // These name the choices themselves.
-        node::StartError::LostEntries { .. } | node::StartError::LostLog { .. } => Failure::Other(problem),
+        node::StartError::LostEntries { .. }
+        | node::StartError::LostLog { .. }
+        | node::StartError::LostData { .. } => Failure::Other(problem),
         _ => Failure::with_help(problem, UNUSABLE_HELP),
     }
 }

@@ -201,7 +201,8 @@ async fn a_single_member_without_its_log_does_not_start() {
     ];
     for (index, lost) in cases.iter().enumerate() {
         match start(lost, 0, 1, &transport).await {
-            Err(StartError::LostLog { member: named, .. }) => assert_eq!(named, member),
+            Err(StartError::LostLog { member: named, .. }) if index < 3 => assert_eq!(named, member),
+            Err(StartError::LostData { member: named, .. }) if index == 3 => assert_eq!(named, member),
             other => panic!("case {index}: {other:?}"),
         }
         assert!(lost.log.list().unwrap().is_empty(), "case {index}");

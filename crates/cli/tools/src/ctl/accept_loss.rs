@@ -12,7 +12,10 @@ pub(super) fn run(args: &AcceptLossArgs) -> Result<(), Failure> {
         for file in accept_newest_files(&args.directory).map_err(failed)? {
             outln!("Accepted {}.", file.display());
         }
-        outln!("Start the member. It reports any log entries that it misses.");
+        outln!(
+            "If the cluster has other members, keep them stopped, and restore all from a backup of this one."
+        );
+        outln!("Start the member, and check its data. It can't know of writes that a copy has overwritten.");
     } else {
         accept_reported_loss(&args.directory)?;
     }

@@ -38,7 +38,8 @@ pub enum DataDirError {
     /// The log, the snapshots or the state database are those of another data directory. Contains their path.
     #[error(
         "{} does not belong to the rest of its data directory. If this member has several disks, mount all of them. If \
-         the files there are not needed, move them away, and also the hidden ones",
+         a copy was put over the data directory, move that directory away, and put the copy in its place. If the files \
+         there are not needed, move them away, and also the hidden ones",
         .0.display()
     )]
     ForeignPart(PathBuf),

@@ -246,8 +246,8 @@ pub enum FatalError {
     },
     /// The corruption check at the start has found that the majority has another state.
     #[error(
-        "this member's state differs from that of the majority at revision {revision}: empty the data \
-         directory of {member:x} and start it again, so that it gets the data of the others"
+        "this member's state differs from that of the majority at revision {revision}: move the data \
+         directory of {member:x} away and keep it. Then start the member again, so that it gets the data of the others"
     )]
     Corrupt {
         /// Member ID.

@@ -149,6 +149,19 @@ pub enum StartError {
         /// Member ID.
         member: u64,
     },
+    /// The only member of a cluster has neither its log nor any state.
+    #[error(
+        "{} has none of the data of member {member:x}, and its cluster has no other member. If log/, snapshots/ and \
+         state/ are on other disks, mount them and start again. If they are lost, restore a backup \
+         (`pintle ctl snapshot restore`). To start an EMPTY cluster instead, move the data directory away",
+        data_dir.display()
+    )]
+    LostData {
+        /// The data directory.
+        data_dir: PathBuf,
+        /// Member ID.
+        member: u64,
+    },
     /// Damage has destroyed entries of the only member of a cluster.
     #[error(
         "this member has lost {loss}, and its cluster has no other member. Acknowledged writes may be among them. \
@@ -220,6 +233,7 @@ impl StartError {
             | StartError::Store(_)
             | StartError::Consensus(_)
             | StartError::LostLog { .. }
+            | StartError::LostData { .. }
             | StartError::LostEntries { .. }
             | StartError::Waiting(_)
             | StartError::NoIdentity(_)

@@ -392,3 +392,17 @@ async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority
     let read = eventually!(members.node(follower).range(&get("key")).await).await;
     assert_eq!(read.kvs[0].value, "latest");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sole_member_without_any_data_does_not_call_that_its_last_writes() {
+    let directory = TempDir::new().unwrap();
+    write_with_snapshot(directory.path(), "lost").await;
+    for part in ["log", "snapshots", "state"] {
+        fs::remove_dir_all(directory.path().join(part)).unwrap();
+    }
+
+    for _ in 0..2 {
+        let error = start(directory.path()).await.map(drop).unwrap_err().to_string();
+        assert!(error.contains("none of the data") && !error.contains("accept-loss"), "{error}");
+    }
+}

@@ -260,6 +260,9 @@ impl Recovery {
             Action::Wait(reason) if !loss.is_sole_member => {
                 StartError::Waiting(format!("this member misses {lost}; {}", self.advice(reason, &survey)))
             }
+            _ if is_log_missing && loss.last.index == 0 => {
+                StartError::LostData { data_dir, member: facts.member }
+            }
             _ if is_log_missing => StartError::LostLog { data_dir, member: facts.member },
             _ => StartError::LostEntries { data_dir, loss: lost, is_read_error: loss.may_return },
         })

@@ -29,7 +29,9 @@ const PREFIX: &str = ".stamp-";
 pub(in crate::node) const CHOICES_AFTER_COPY: &str = "If another member has an intact directory, move this data directory away, and start all members: this one then \
      gets the data, or says what to do. Otherwise choose: to go back to the copy, move the data directory away, and put \
      the copy in its place. To go on with the newest files, save the directory, and run \
-     `pintle ctl accept-loss --newest-files DIRECTORY`; they may lack acknowledged writes";
+     `pintle ctl accept-loss --newest-files DIRECTORY`. Do that only if there was no copy, or if the copy is an earlier \
+     state of this same directory: any other copy mixes two histories. Writes that the copy has overwritten are lost. In \
+     a cluster, stop all members first, and then restore them from a backup of this one";
 
 /// Whether a name in a data directory can hold data. The root of a new file system has `lost+found`.
 pub(crate) fn is_data(name: &str) -> bool {
