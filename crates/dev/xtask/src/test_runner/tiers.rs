@@ -23,7 +23,7 @@ pub(crate) const QUICK_BUILDS: [QuickBuild; 2] = [
         ],
     },
     QuickBuild {
-        packages: &["admission", "audit", "auth", "catalog", "encryption", "flowcontrol", "tools"],
+        packages: &["admission", "audit", "auth", "catalog", "encryption", "flowcontrol"],
         targets: &["--lib"],
     },
 ];
