@@ -85,7 +85,9 @@ impl Cell {
                 Call { method: http::Method::PUT, path: dry_run(&object), ..write(NAME, resource_version) }
             }
             Verb::Patch => Call::patch(dry_run(&object), MERGE_PATCH, NEW_LABEL),
-            Verb::Apply => Call::patch(dry_run(&object) + "&force=true", APPLY, write(NAME, "").body),
+            Verb::Apply => {
+                Call::patch(dry_run(&object) + "&force=true", APPLY, write(NAME, resource_version).body)
+            }
             Verb::Delete => Call::delete(dry_run(&object)),
             Verb::Status => {
                 Call::patch(dry_run(&(object + "/status")), MERGE_PATCH, r#"{"status":{"replicas":1}}"#)
