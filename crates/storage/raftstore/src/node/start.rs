@@ -187,7 +187,8 @@ pub enum StartError {
     /// No other member has the snapshot that this one needs.
     #[error(
         "this member lost its state up to entry {needed}, and its log does not contain it{}; no other member hands \
-         out a snapshot: {why}; start the others or, if there are none, restore a backup into a \
+         out a snapshot: {why}; mount state/ and snapshots/ if they are on other disks; otherwise \
+         start the others or, if there are none, restore a backup into a \
          new data directory (`pintle ctl snapshot restore`)",
         store::OpenError::named(damaged)
     )]

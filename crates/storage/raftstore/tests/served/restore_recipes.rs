@@ -405,4 +405,8 @@ async fn a_sole_member_without_any_data_does_not_call_that_its_last_writes() {
         let error = start(directory.path()).await.map(drop).unwrap_err().to_string();
         assert!(error.contains("none of the data") && !error.contains("accept-loss"), "{error}");
     }
+
+    let scratch = TempDir::new().unwrap();
+    let report = eventually!(backup::check(directory.path(), scratch.path(), &mut |_, _, _| {})).await;
+    assert!(format!("{:?}", report.expected_start).contains("none of its data"), "{report:?}");
 }

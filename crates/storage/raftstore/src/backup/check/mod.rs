@@ -304,6 +304,11 @@ impl FoundState {
             if let Some(loss) = known_loss(log, &salvage, member)
                 && !member_file.is_accepted(&loss)?
             {
+                if log.is_empty() && applied.is_none() {
+                    let problem =
+                        "it has none of its data; mount log/, snapshots/ and state/, or restore a backup";
+                    return Ok(ExpectedStart::Fails(problem.to_owned()));
+                }
                 return Ok(ExpectedStart::Fails(format!(
                     "it has lost {loss}, and its cluster has no other member; restore a backup, or start it once and \
                      then accept the loss with `pintle ctl accept-loss`"

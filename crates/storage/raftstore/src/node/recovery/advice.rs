@@ -5,6 +5,9 @@ use super::{Facts, Reason, Recovery, Survey};
 const RESTORE_FROM_SURVIVOR: &str = "save a backup from the member with the highest revision (`pintle ctl snapshot \
                                      save`), and restore it on all members";
 
+pub(super) const NO_DATA_ANYWHERE: &str = "this member has none of its data, and no member with data responds. Mount log/, snapshots/ and state/, and start all \
+     members. If the data of all members is lost, restore a backup (`pintle ctl snapshot restore`)";
+
 impl Recovery {
     pub(super) fn advice(&self, reason: Reason, survey: &Survey) -> String {
         let path = self.options.directory.display();

@@ -8,6 +8,7 @@
 //!
 //! A crash between two steps loses nothing: the doubt is durable before the evidence for it is moved.
 
+use super::advice::NO_DATA_ANYWHERE;
 use super::inquiry::Confirm;
 use super::stamps::{Leftover, Stamps};
 use super::{Action, Event, Facts, Loss, Reason, Recovery, Report, State, Survey, decide};
@@ -256,12 +257,16 @@ impl Recovery {
         if let Err(error) = self.member_file.change(|contents| contents.loss = Some(lost.clone())) {
             tracing::warn!(%error, "can't record the loss, so it can't be accepted yet");
         }
+        // An accepted loss of everything gives no cluster or an empty one, so no advice offers that.
+        let has_nothing = is_log_missing && loss.last.index == 0;
+        let do_others_have_data = survey.reports.iter().any(|report| report.last.index > 0);
         Err(match action {
+            _ if has_nothing && loss.is_sole_member => {
+                StartError::LostData { data_dir, member: facts.member }
+            }
+            _ if has_nothing && !do_others_have_data => StartError::Waiting(NO_DATA_ANYWHERE.to_owned()),
             Action::Wait(reason) if !loss.is_sole_member => {
                 StartError::Waiting(format!("this member misses {lost}; {}", self.advice(reason, &survey)))
-            }
-            _ if is_log_missing && loss.last.index == 0 => {
-                StartError::LostData { data_dir, member: facts.member }
             }
             _ if is_log_missing => StartError::LostLog { data_dir, member: facts.member },
             _ => StartError::LostEntries { data_dir, loss: lost, is_read_error: loss.may_return },
@@ -512,7 +517,10 @@ pub(crate) fn known_loss(found: &FoundLog, salvage: &Salvage, contents: &MemberJ
     // A log that is missing as a whole is more likely on a disk that is not mounted, unless the member has just seen
     // it vanish.
     if found.is_empty() && damage.is_some() && contents.repairing != Some(Part::Log) {
-        return Some(format!("the log after entry {}", salvage.last.index));
+        return Some(match salvage.last.index {
+            0 => "all data, which leaves an empty cluster".to_owned(),
+            last => format!("the log after entry {last}"),
+        });
     }
 
     let doubt = salvage.doubt.filter(|doubt| doubt.is_damage && doubt.through.index > salvage.last.index)?;

@@ -26,7 +26,8 @@ use std::sync::Arc;
 const PREFIX: &str = ".stamp-";
 
 /// The choice that loses nothing comes first. A voter that goes back in time can make a cluster forget writes.
-pub(in crate::node) const CHOICES_AFTER_COPY: &str = "If another member has an intact directory, move this data directory away, and start all members: this one then \
+pub(in crate::node) const CHOICES_AFTER_COPY: &str = "If another member has an intact directory that no copy was put over, \
+     move this data directory away, and start all members: this one then \
      gets the data, or says what to do. Otherwise choose: to go back to the copy, move the data directory away, and put \
      the copy in its place. To go on with the newest files, save the directory, and run \
      `pintle ctl accept-loss --newest-files DIRECTORY`. Do that only if there was no copy, or if the copy is an earlier \
