@@ -262,7 +262,13 @@ impl WatchEvents {
 
     fn event(&mut self, event: &WatchEvent) -> Bytes {
         let encode = || self.encoder.event(event.kind, &event.entry, event.revision, self.is_first);
-        match self.watcher.encode_once(event, &self.format, encode) {
+        let encoded = if self.encoder.shares_events() {
+            self.watcher.encode_once(event, &self.format, encode)
+        } else {
+            encode()
+        };
+
+        match encoded {
             Ok(bytes) => {
                 self.metrics.event(event.revision, event.received, bytes.len());
                 bytes

@@ -237,6 +237,12 @@ impl ResponseEncoder {
         })
     }
 
+    /// Nobody is charged for a shared event that a client leaves unread. Tables with whole objects have several formats, so
+    /// they would multiply that memory.
+    pub(crate) fn shares_events(&self) -> bool {
+        self.include != IncludeObject::Object
+    }
+
     /// Everything that [`event`](Self::event) reads of the request. Watches with the same format share their events.
     pub(crate) fn event_format(&self, first: bool) -> EventFormat {
         let (shape, meta_version) = match &self.negotiated.shape {
