@@ -5,7 +5,7 @@ use crate::fixtures::{in_process_options, put, snapshot, wait_until_voting};
 use pintle_fakedisk::Disk;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::Files;
-use pintle_raftstore::node::{Node, StartError};
+use pintle_raftstore::node::{Node, StartError, accept_loss_in};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use std::path::Path;
@@ -207,6 +207,9 @@ async fn a_single_member_without_its_log_does_not_start() {
         }
         assert!(lost.log.list().unwrap().is_empty(), "case {index}");
     }
+
+    let accepted = accept_loss_in(Arc::new(cases[3].root.clone()), Path::new("")).unwrap();
+    assert_eq!(accepted, None, "the loss of all data would leave an empty cluster");
 
     // It starts when the log's disk is mounted again.
     let node = start(&without(false, false, false, true), 0, 1, &transport).await.unwrap();

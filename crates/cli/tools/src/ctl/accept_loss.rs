@@ -28,8 +28,12 @@ pub(super) fn run(args: &AcceptLossArgs) -> Result<(), Failure> {
 
 fn accept_reported_loss(directory: &Path) -> Result<(), Failure> {
     let Some(loss) = accept_loss(directory).map_err(failed)? else {
-        let problem = format!("the member in {} has not reported a loss", directory.display());
-        return Err(Failure::with_help(problem, "start the member: it says what it has lost, if anything"));
+        let problem =
+            format!("the member in {} has not reported a loss that can be accepted", directory.display());
+        return Err(Failure::with_help(
+            problem,
+            "start the member: it says what it has lost, and what you can do",
+        ));
     };
 
     outln!("Accepted the loss of {loss}.");

@@ -316,8 +316,9 @@ impl FoundState {
             }
         } else if let Some(doubt) = salvage.doubt.or(member.state().doubt()).filter(|doubt| doubt.is_damage) {
             let entries = doubt.describe(salvage.last);
+            let hint = if log.is_empty() { "; if log/ is on another disk, mount that first" } else { "" };
             return Ok(ExpectedStart::NeedsOthers(format!(
-                "it has lost {entries}, and gets them from the other members"
+                "it has lost {entries}, and gets them from the other members{hint}"
             )));
         } else if log.may_have_lost_vote() || member.state() == State::Rejoining {
             return Ok(ExpectedStart::NeedsOthers(

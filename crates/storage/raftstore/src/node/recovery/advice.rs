@@ -5,9 +5,6 @@ use super::{Facts, Reason, Recovery, Survey};
 const RESTORE_FROM_SURVIVOR: &str = "save a backup from the member with the highest revision (`pintle ctl snapshot \
                                      save`), and restore it on all members";
 
-pub(super) const NO_DATA_ANYWHERE: &str = "this member has none of its data, and no member with data responds. Mount log/, snapshots/ and state/, and start all \
-     members. If the data of all members is lost, restore a backup (`pintle ctl snapshot restore`)";
-
 impl Recovery {
     pub(super) fn advice(&self, reason: Reason, survey: &Survey) -> String {
         let path = self.options.directory.display();
@@ -56,6 +53,11 @@ impl Recovery {
             Reason::Unreadable => format!(
                 "its files may have the only copy of acknowledged writes, so it leaves them as they are.{absent} Repair \
                  or mount the disk, or start the other members. If neither is possible, restore a backup, or {accept}"
+            ),
+            Reason::NoData => format!(
+                "it has none of its data, and no member with data responds.{absent} Mount log/, snapshots/ and state/, \
+                 and start all members. If the data of all members is lost, restore a backup (`pintle ctl snapshot \
+                 restore`)"
             ),
             Reason::OnlyCopy => format!(
                 "its process may have the only copy of the data, so don't stop it, and save a backup now. It restarts \

@@ -103,6 +103,8 @@ pub struct Loss {
     pub is_vote_lost: bool,
     /// Whether the files may be intact after all: reads fail, or the whole log is missing, as on an unmounted disk.
     pub may_return: bool,
+    /// Whether no file of the log is left.
+    pub is_log_missing: bool,
     /// Whether the cluster has no other member.
     pub is_sole_member: bool,
 }
@@ -173,6 +175,9 @@ pub enum Reason {
     LostAfter(EntryId),
     /// Files that may return could have the only copy of committed entries.
     Unreadable,
+    /// Neither this member nor any that responds has an entry. That loss can't be accepted: it would leave an empty
+    /// cluster that looks healthy.
+    NoData,
     /// This process may have the only copy of committed entries.
     OnlyCopy,
     /// Somebody has put other files into the directory.
@@ -299,29 +304,36 @@ fn found(state: State, facts: &Facts, survey: &Survey) -> (State, Action) {
 
 /// Decides whether a start may go on with what is left of the log.
 fn open_log(state: State, facts: &Facts, loss: Loss, survey: &Survey) -> (State, Action) {
-    if loss.is_sole_member {
-        // What looks like an interrupted write was never acknowledged.
-        let is_lost = loss.entries.is_some_and(|entries| entries.is_damage) && !facts.is_loss_accepted;
-        return (state, if is_lost { Action::Wait(Reason::LostAfter(loss.last)) } else { Action::Continue });
-    }
-    if loss.is_vote_lost && state.is_in_raft() {
+    if loss.is_vote_lost && state.is_in_raft() && !loss.is_sole_member {
         return (State::Rejoining, Action::Wait(Reason::NoMajority));
     }
 
-    if let Some(entries) = loss.entries
-        && loss.may_return
-        && !facts.is_loss_accepted
-        && !are_safe_elsewhere(entries, facts, survey)
-    {
-        return (state, Action::Wait(Reason::Unreadable));
+    if let Some(reason) = risk_of_loss(facts, loss, survey) {
+        let has_nothing = loss.is_log_missing && loss.last.index == 0;
+        if has_nothing && survey.of_cluster(facts).all(|report| report.last.index == 0) {
+            return (state, Action::Wait(Reason::NoData));
+        }
+        if !facts.is_loss_accepted {
+            return (state, Action::Wait(reason));
+        }
     }
-    if !matches!(state, State::Member | State::InDoubt(_)) {
+    if loss.is_sole_member || !matches!(state, State::Member | State::InDoubt(_)) {
         return (state, Action::Continue);
     }
 
     let doubt = state.doubt().into_iter().chain(loss.entries).reduce(Doubt::merge);
     let next = doubt.filter(|doubt| doubt.through > loss.last).map_or(State::Member, State::InDoubt);
     (next, Action::Continue)
+}
+
+/// Why a start could lose acknowledged writes if it replaced the log.
+fn risk_of_loss(facts: &Facts, loss: Loss, survey: &Survey) -> Option<Reason> {
+    let entries = loss.entries?;
+    if loss.is_sole_member {
+        // What looks like an interrupted write was never acknowledged.
+        return entries.is_damage.then_some(Reason::LostAfter(loss.last));
+    }
+    (loss.may_return && !are_safe_elsewhere(entries, facts, survey)).then_some(Reason::Unreadable)
 }
 
 /// Whether other members have all committed ones of these entries.

@@ -8,7 +8,6 @@
 //!
 //! A crash between two steps loses nothing: the doubt is durable before the evidence for it is moved.
 
-use super::advice::NO_DATA_ANYWHERE;
 use super::inquiry::Confirm;
 use super::stamps::{Leftover, Stamps};
 use super::{Action, Event, Facts, Loss, Reason, Recovery, Report, State, Survey, decide};
@@ -98,7 +97,7 @@ impl Recovery {
         }
 
         let (loss, description) = self.loss_in(&found);
-        let state = self.judge(loss, description.as_deref(), found.log.is_empty()).await?;
+        let state = self.judge(loss, description.as_deref()).await?;
         self.state.send_replace(state);
 
         let member = self.identity().member;
@@ -137,7 +136,7 @@ impl Recovery {
                         is_sole_member,
                         ..Loss::default()
                     };
-                    self.judge(loss, Some(&description), false).await?;
+                    self.judge(loss, Some(&description)).await?;
                     unreadable = Unreadable::SetAside;
                 }
                 Err(Interruption::Leftover(leftover)) => self.set_leftover_aside(storage, leftover).await?,
@@ -193,6 +192,7 @@ impl Recovery {
             entries: salvage.doubt,
             is_vote_lost: log.may_have_lost_vote(),
             may_return: log.has_read_errors() || (log.is_empty() && contents.repairing != Some(Part::Log)),
+            is_log_missing: log.is_empty(),
             is_sole_member: self.is_sole_member(members.map(|members| members.len())),
         };
         if !loss.is_sole_member {
@@ -225,12 +225,7 @@ impl Recovery {
     }
 
     /// Returns the state in which the member goes on after this loss. After an error, its files are as they were.
-    async fn judge(
-        &self,
-        loss: Loss,
-        description: Option<&str>,
-        is_log_missing: bool,
-    ) -> Result<State, StartError> {
+    async fn judge(&self, loss: Loss, description: Option<&str>) -> Result<State, StartError> {
         let mut facts = self.facts();
         // An ID that this start has adopted has promised nothing, and a majority has just committed its claim.
         if self.state() == State::Member && facts.claimed.is_some() {
@@ -254,21 +249,16 @@ impl Recovery {
         }
 
         let lost = description.unwrap_or_default().to_owned();
-        if let Err(error) = self.member_file.change(|contents| contents.loss = Some(lost.clone())) {
+        let acceptable = (action != Action::Wait(Reason::NoData)).then(|| lost.clone());
+        if let Err(error) = self.member_file.change(|contents| contents.loss = acceptable) {
             tracing::warn!(%error, "can't record the loss, so it can't be accepted yet");
         }
-        // An accepted loss of everything gives no cluster or an empty one, so no advice offers that.
-        let has_nothing = is_log_missing && loss.last.index == 0;
-        let do_others_have_data = survey.reports.iter().any(|report| report.last.index > 0);
         Err(match action {
-            _ if has_nothing && loss.is_sole_member => {
-                StartError::LostData { data_dir, member: facts.member }
-            }
-            _ if has_nothing && !do_others_have_data => StartError::Waiting(NO_DATA_ANYWHERE.to_owned()),
             Action::Wait(reason) if !loss.is_sole_member => {
                 StartError::Waiting(format!("this member misses {lost}; {}", self.advice(reason, &survey)))
             }
-            _ if is_log_missing => StartError::LostLog { data_dir, member: facts.member },
+            Action::Wait(Reason::NoData) => StartError::LostData { data_dir, member: facts.member },
+            _ if loss.is_log_missing => StartError::LostLog { data_dir, member: facts.member },
             _ => StartError::LostEntries { data_dir, loss: lost, is_read_error: loss.may_return },
         })
     }
@@ -517,10 +507,7 @@ pub(crate) fn known_loss(found: &FoundLog, salvage: &Salvage, contents: &MemberJ
     // A log that is missing as a whole is more likely on a disk that is not mounted, unless the member has just seen
     // it vanish.
     if found.is_empty() && damage.is_some() && contents.repairing != Some(Part::Log) {
-        return Some(match salvage.last.index {
-            0 => "all data, which leaves an empty cluster".to_owned(),
-            last => format!("the log after entry {last}"),
-        });
+        return Some(format!("the log after entry {}", salvage.last.index));
     }
 
     let doubt = salvage.doubt.filter(|doubt| doubt.is_damage && doubt.through.index > salvage.last.index)?;

@@ -74,7 +74,7 @@ impl Stamp {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{} does not fit the other files, as after a copy was put over the data directory. {CHOICES_AFTER_COPY}",
-directory.join(name).display()
+    directory.join(name).display()
 )]
 pub struct Leftover {
     pub(super) part: Part,
