@@ -6,9 +6,11 @@ use super::check::{Duplicates, check};
 use super::managers::{ManagedFields, ManagedSet};
 use super::shape::{FieldType, Shape, item_element};
 use super::{FieldSet, fields_of};
+use crate::structural::Structural;
 use crate::types::{ListType, Struct};
 use pintle_meta::{KubernetesVersion, List, Map, UngatedChange, Value};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Removes from `merged` what only the previous apply, `last_set`, owned. `managers` have the new fields of the
 /// applier.
@@ -57,17 +59,28 @@ pub(super) fn prune(
         all_fields(schema, &merged).difference(&all_fields(schema, &pruned)).intersection(&last_set);
     let rest = remove_fields(schema, &merged, &removed, write.kubernetes);
     let rest = write.convert(&rest, version, write.api_version)?;
-    Ok(with_applied_nulls(Shape::Struct(write.schema), &rest, config).unwrap_or(rest))
+    let custom = write.schema.open().and_then(|open| open.structural());
+    Ok(with_applied_nulls(Shape::Struct(write.schema), custom, &rest, config).unwrap_or(rest))
 }
 
 /// Turns an emptied map or list into null where the apply has null. `None` if there is no such place. For example,
 /// `livenessProbe: null` has to remove the probe, because an empty probe is invalid.
-fn with_applied_nulls(shape: Shape<'_>, value: &Value, config: &Value) -> Option<Value> {
+/// A field stays empty if its `custom` schema would reject null.
+fn with_applied_nulls(
+    shape: Shape<'_>,
+    custom: Option<&Arc<Structural>>,
+    value: &Value,
+    config: &Value,
+) -> Option<Value> {
     match (shape, value, config) {
-        (_, Value::Map(_) | Value::List(_), Value::Null) => value.is_empty().then_some(Value::Null),
+        (_, Value::Map(_) | Value::List(_), Value::Null) => {
+            let accepts_null = custom.is_none_or(|custom| custom.nullable || !custom.default.is_null());
+            (value.is_empty() && accepts_null).then_some(Value::Null)
+        }
         (_, Value::Map(members), Value::Map(applied)) => {
             let replace = |name: &str, member: &Value| {
-                with_applied_nulls(shape.member(name)?.shape(), member, applied.get(name)?)
+                let custom = custom.and_then(|custom| custom.member(name));
+                with_applied_nulls(shape.member(name)?.shape(), custom, member, applied.get(name)?)
             };
             members.replaced(replace).map(Value::Map)
         }
@@ -76,7 +89,8 @@ fn with_applied_nulls(shape: Shape<'_>, value: &Value, config: &Value) -> Option
             let applied: BTreeMap<_, _> =
                 applied.iter().filter_map(|item| Some((key(item)?, item))).collect();
             let replace = |item: &Value| {
-                with_applied_nulls(FieldType::of(&ty.item).shape(), item, applied.get(&key(item)?)?)
+                let custom = custom.and_then(|custom| custom.items.as_ref());
+                with_applied_nulls(FieldType::of(&ty.item).shape(), custom, item, applied.get(&key(item)?)?)
             };
             items.replaced(replace).map(Value::List)
         }

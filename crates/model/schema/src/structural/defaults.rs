@@ -29,6 +29,8 @@ pub(super) struct Defaults {
     properties: Vec<usize>,
     /// Bytes that these add to an empty object.
     properties_size: usize,
+    /// Most bytes that a single value gets, here or anywhere below.
+    largest: usize,
 }
 
 impl Defaults {
@@ -46,7 +48,19 @@ impl Defaults {
             let size_below = added_size(schema, defaults.properties_size, &schema.default);
             defaults.size = SIZE_MAX.min(to_json(&schema.default).len() + size_below);
         }
+
+        let properties = schema.properties.iter().map(|(_, property)| property);
+        let children = properties.chain(&schema.items).chain(schema.values());
+        let own = defaults.size.max(defaults.properties_size);
+        defaults.largest = children.map(|child| child.defaults.largest).fold(own, usize::max);
         defaults
+    }
+}
+
+impl Structural {
+    /// Most bytes that defaults add to an object with this number of values. It is known before the object is decoded.
+    pub fn defaults_size_max(&self, values: usize) -> usize {
+        SIZE_MAX.min(self.defaults.largest.saturating_mul(values))
     }
 }
 
