@@ -108,3 +108,22 @@ async fn maps_keep_their_types_in_lists_and_maps() {
     }
     cluster.server.stop().await;
 }
+
+#[tokio::test]
+async fn applied_null_leaves_null_only_in_a_nullable_field() {
+    let mut cluster = Cluster::start().await;
+    let plain = object_schema(json!({"color": {"type": "string"}}));
+    let nullable = with(plain.clone(), &json!({"nullable": true, "required": ["color"]}));
+    let spec = object_schema(json!({"nullable": nullable, "plain": plain}));
+    cluster.ok("POST", CRDS, &crd("foos", "Cluster", &object_schema(json!({"spec": spec})))).await;
+
+    let path = "/apis/example.com/v1/foos/a";
+    for (value, status) in [(json!({"color": "red"}), 201), (Json::Null, 200)] {
+        let mut object = custom_object("Foos", "a");
+        object["spec"] = json!({"nullable": value, "plain": value});
+        let reply = cluster.apply(&format!("{path}?fieldManager=test"), &object).await;
+        assert_eq!(reply.status, status, "{}", reply.text());
+    }
+    assert_eq!(json_text(&cluster.ok("GET", path, "").await["spec"]), r#"{"nullable":null,"plain":{}}"#);
+    cluster.server.stop().await;
+}

@@ -131,9 +131,15 @@ impl<W> FairQueue<W> {
         self.take(account.queue_key(), ticket)
     }
 
+    /// Whether a flow waits that `may_run`.
+    pub(super) fn has_waiter(&self, may_run: impl Fn(&CpuAccount) -> bool) -> bool {
+        self.flows.values().any(|flow| may_run(&flow.account))
+    }
+
     /// Removes the waiters whose turn it is: short requests that take about `time` together, and at most one that
-    /// runs in slices.
-    pub(super) fn next_batch(&mut self, time: Duration) -> Vec<W> {
+    /// runs in slices. A flow that fails `may_run` keeps its place.
+    pub(super) fn next_batch(&mut self, time: Duration, may_run: impl Fn(&CpuAccount) -> bool) -> Vec<W> {
+        let mut passed_over = Vec::new();
         let mut batch = Vec::with_capacity(self.len.min(BATCH_MAX));
         let mut cost = Duration::ZERO;
 
@@ -142,6 +148,11 @@ impl<W> FairQueue<W> {
             && let Some((position, key)) = self.order.pop_first()
         {
             let flow = self.flows.get_mut(&key).expect("each flow of the order has waiters");
+            if !may_run(&flow.account) {
+                passed_over.push((position, key));
+                continue;
+            }
+
             let used = flow.account.virtual_time();
             if used > position {
                 // Accounts are charged without the queue, so a flow is only sorted again when it comes up.
@@ -172,6 +183,7 @@ impl<W> FairQueue<W> {
             }
         }
 
+        self.order.extend(passed_over);
         batch
     }
 

@@ -56,7 +56,7 @@ pub(super) async fn get(
 
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
     let entry = encoder.readable(entry).await?;
-    encoder.entry(200, &entry)
+    encoder.entry(entry).await
 }
 
 /// Reads the latest state of an object, in the endpoint's version.

@@ -13,6 +13,7 @@ use http_body::{Body as _, Frame, SizeHint};
 use pintle_context::{Received, RequestInfo};
 use pintle_flowcontrol::memory::{NoMemory, Part, RequestMemory};
 use pintle_meta::{Status, Value};
+use pintle_schema::{Resource, form};
 use pintle_transport::{Body, BodyError, ProxiedResponse, Response};
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
@@ -101,6 +102,15 @@ pub(crate) fn reserve_for_object(head: &Parts, info: &RequestInfo, stored: &[u8]
     Ok(())
 }
 
+/// Like [`reserve_for_object`], for a write that has certainly stored nothing.
+///
+/// # Errors
+/// 429 if there is no room for the object.
+pub(crate) fn reserve_for_expected_object(head: &Parts, stored: &[u8]) -> Result<(), Status> {
+    let Some(memory) = memory_of(head) else { return Ok(()) };
+    memory.try_reserve(Part::Objects, decoded_size(stored)).map_err(too_many_requests)
+}
+
 /// Reserves memory for stored values of this size, which a read decodes one by one and copies to its response.
 ///
 /// # Errors
@@ -177,16 +187,26 @@ fn too_many_requests(_: NoMemory) -> Status {
     Status::too_many_requests("Too many requests, please try again later.", 1)
 }
 
-/// Memory for the work on an encoded object, in bytes. A megabyte may be one string or half a million values,
-/// so the bytes that can begin a value are counted: punctuation in JSON and YAML, tags and lengths in
-/// protobuf.
+/// Memory for the work on a stored object, with the defaults that its CRD may have got since it was stored. Those can turn
+/// a few kilobytes into 32 MiB.
+pub(crate) fn size_with_defaults(resource: &Resource, stored: &[u8]) -> usize {
+    let version = if resource.is_custom() { form::custom_version(resource, stored) } else { None };
+    let schema = version.and_then(|version| version.schema.open()?.structural());
+    let defaults = schema.map_or(0, |schema| schema.defaults_size_max(count_values(stored)));
+    decoded_size(stored) + COPIES * defaults
+}
+
+/// Memory for the work on an encoded object, in bytes.
 fn decoded_size(encoded: &[u8]) -> usize {
-    let values = if encoded.len() <= SMALL_OBJECT {
-        encoded.len() / SMALL_OBJECT_BYTES_PER_VALUE
-    } else {
-        encoded.chunks(COUNTED_AT_ONCE).map(count_value_starts).sum()
-    };
+    let is_small = encoded.len() <= SMALL_OBJECT;
+    let values = if is_small { encoded.len() / SMALL_OBJECT_BYTES_PER_VALUE } else { count_values(encoded) };
     COPIES * encoded.len() + VALUE_BYTES * values
+}
+
+/// A megabyte may be one string or half a million values, so the bytes that can begin a value are counted: punctuation in
+/// JSON and YAML, tags and lengths in protobuf.
+fn count_values(encoded: &[u8]) -> usize {
+    encoded.chunks(COUNTED_AT_ONCE).map(count_value_starts).sum()
 }
 
 fn count_value_starts(chunk: &[u8]) -> usize {

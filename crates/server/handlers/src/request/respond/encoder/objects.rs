@@ -2,7 +2,7 @@
 
 use super::ResponseEncoder;
 use crate::request::respond::As;
-use pintle_flowcontrol::cpu::check_slice;
+use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
 use pintle_meta::{Object as _, Status, Str, Value};
 use pintle_resources::cache_status;
 use pintle_watchcache::{Entry, ListReader};
@@ -20,7 +20,7 @@ const BATCH_BYTES: usize = 1024 * 1024;
 #[derive(Clone, Debug)]
 pub(super) enum Objects {
     /// Stored objects, in the order of their keys.
-    Read(Box<ListReader>),
+    Read { reader: Box<ListReader>, selection_decodes: bool },
     /// Stored objects that were converted or sorted.
     Collected(vec::IntoIter<Arc<Entry>>),
     /// Objects that are not stored.
@@ -43,7 +43,10 @@ impl Objects {
         check_slice();
         let next = match self {
             // The reader yields by itself.
-            Objects::Read(reader) => {
+            Objects::Read { reader, selection_decodes } => {
+                if *selection_decodes {
+                    WorkPermit::acquire().await;
+                }
                 return Ok(reader.next().await.map_err(cache_status)?.map(Object::Stored));
             }
             Objects::Collected(entries) => entries.next().map(Object::Stored),
@@ -71,7 +74,7 @@ impl ResponseEncoder {
     /// begins, so that its failure becomes the status.
     pub(super) async fn converted(&self, objects: Objects) -> Result<Objects, Status> {
         let mut reader = match objects {
-            Objects::Read(reader) if self.has_webhook() => reader,
+            Objects::Read { reader, .. } if self.has_webhook() => reader,
             other => return Ok(other),
         };
 
@@ -88,14 +91,16 @@ impl ResponseEncoder {
 
     /// Sorts the objects for the response. Only tables of some kinds are not in the order of keys.
     pub(super) async fn in_order(&self, objects: Objects) -> Result<Objects, Status> {
-        if !matches!(self.negotiated.shape, As::Table(_)) {
+        if !self.is_table() {
             return Ok(objects);
         }
 
         let mut ahead = objects.clone();
         let mut sorted = Vec::new();
         while let Some(object) = ahead.next().await? {
-            let order = self.endpoint.resource.strategy.row_order(&self.object_value(object.clone())?);
+            let permit = &mut WorkPermit::acquire().await;
+            let order =
+                self.endpoint.resource.strategy.row_order(&self.object_value(permit, object.clone())?);
             match object {
                 // 0 means that the kind does not sort its rows.
                 Object::Stored(entry) if order != 0 => sorted.push((order, entry)),
@@ -119,7 +124,8 @@ impl ResponseEncoder {
         let mut highest = None;
         let mut name = None;
         while let Some(object) = ahead.next().await? {
-            let object = self.object_value(object)?;
+            let permit = &mut WorkPermit::acquire().await;
+            let object = self.object_value(permit, object)?;
             let rank = rank_of(&object);
             if rank > highest {
                 highest = rank;
@@ -130,9 +136,9 @@ impl ResponseEncoder {
     }
 
     /// The object in the endpoint's version.
-    pub(super) fn object_value(&self, object: Object) -> Result<Value, Status> {
+    pub(super) fn object_value(&self, permit: &mut WorkPermit, object: Object) -> Result<Value, Status> {
         match object {
-            Object::Stored(entry) => self.value(&entry, entry.mod_revision()),
+            Object::Stored(entry) => self.value(permit, &entry, entry.mod_revision()),
             Object::Made(value) => Ok(value),
         }
     }

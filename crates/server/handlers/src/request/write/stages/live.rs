@@ -72,6 +72,14 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true, is_served_as_stored: false }))
 }
 
+/// Reserves memory for the object that storage is about to send to a dry run, or to a create whose name is taken. Without
+/// that, hundreds of small requests could each fetch a megabyte, and delay all other calls to storage.
+pub(crate) fn reserve_before_storage(ctx: &WriteContext, name: &str) -> Result<(), Status> {
+    let cached = ctx.view().get_cached(&ctx.key(name)).entry;
+    let Some(Ok(stored)) = cached.as_ref().map(|entry| entry.value()) else { return Ok(()) };
+    crate::request::receive::reserve_for_expected_object(&ctx.head, stored)
+}
+
 /// The object of this name from storage.
 pub(crate) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
     let Some(kv) = read(ctx, name).await? else { return Ok(None) };
