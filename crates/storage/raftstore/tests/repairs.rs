@@ -229,6 +229,32 @@ async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_member_whose_log_is_deleted_keeps_the_entries_that_it_has_not_applied() {
+    let mut cluster = Cluster::start(3).await;
+    let leader = cluster.leader().await;
+    cluster.node(leader).put(put("early", "1")).await.unwrap();
+    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
+        cluster
+            .transport
+            .cut(cluster.node(leader).identity().member, cluster.node(follower).identity().member);
+    }
+    cluster.node(leader).put(put("precious", PRECIOUS)).await.unwrap_err();
+
+    let (segment, _) = cluster.find_precious(leader);
+    cluster.disks[leader].log.delete(&segment);
+    failure(cluster.node(leader)).await;
+    cluster.kill(leader).await;
+
+    cluster.restart(leader).await.unwrap();
+    assert_eq!(cluster.node(leader).doubt(), None);
+    assert_ne!(cluster.find_precious(leader).0, segment);
+    assert_eq!(cluster.node(leader).repairs(Part::Log), 1);
+
+    cluster.transport.heal();
+    eventually!(cluster.node(leader).put(put("later", "1")).await.is_ok()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_running_member_replaces_a_deleted_directory_of_snapshots() {
     let directory = tempfile::tempdir().unwrap();
     let mut options = in_process_options(directory.path(), 0, 1);

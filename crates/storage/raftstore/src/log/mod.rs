@@ -44,8 +44,8 @@ use bytes::Bytes;
 use index::Index;
 use parking_lot::RwLock;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use tokio::sync::Notify;
 use writer::{Command, Writer};
 
@@ -365,6 +365,8 @@ pub struct Rotation {
     removed: AtomicU64,
     /// The number and the inode of the open segment.
     open_file: RwLock<Option<(u64, Inode)>>,
+    /// The segment to which the last entries were copied after damage.
+    copy: OnceLock<u64>,
 }
 
 impl Rotation {

@@ -11,9 +11,9 @@ use super::marker::{self, Marker, RecordsEnd};
 use super::segment::{self, OpenSegment, SEAL, Segments};
 use super::witness::{WITNESS_FILE, Witness, WitnessFile};
 use super::writer::Writer;
-use super::{HardState, Log, LogReader, OpenError, Rotation, Scrubber};
+use super::{HardState, Log, LogReader, OpenError, Options, Rotation, Scrubber};
 use crate::compression::Compression;
-use crate::files::File;
+use crate::files::{File, Files};
 use crate::histograms::LOG_SYNC;
 use bytes::Bytes;
 use std::io;
@@ -23,6 +23,9 @@ use std::sync::atomic::AtomicU64;
 
 /// Name of the segment that replaces a damaged log, until it is complete.
 const REPLACEMENT: &str = "replacement.unfinished";
+
+/// A replacement skips one number. If older segments are left behind, the gap shows that it does not continue them.
+const REPLACEMENT_STEP: u64 = 2;
 
 /// Suffix of the segments of a damaged log. A member can't know all that they contain, so only an operator removes them.
 pub(super) const SET_ASIDE: &str = ".damaged";
@@ -105,45 +108,13 @@ impl FoundLog {
         state: &HardState,
         entries: &[(LogReader, Range<u64>)],
     ) -> Result<Replacement, OpenError> {
-        // One number is skipped. If a crash leaves older segments behind, the gap shows that this one does not continue
-        // them.
         let witnessed = self.witness.as_ref().map_or(0, |witness| witness.segment);
-        let number = self.numbers.last().map_or(witnessed, |newest| witnessed.max(*newest)) + 2;
+        let number =
+            self.numbers.last().map_or(witnessed, |newest| witnessed.max(*newest)) + REPLACEMENT_STEP;
 
-        self.write_segment(number, state, entries).map_err(OpenError::io(REPLACEMENT))?;
+        write_segment(&*self.files, self.options, number, state, entries)
+            .map_err(OpenError::io(REPLACEMENT))?;
         Ok(Replacement { damaged: self, number })
-    }
-
-    fn write_segment(
-        &self,
-        number: u64,
-        state: &HardState,
-        entries: &[(LogReader, Range<u64>)],
-    ) -> io::Result<()> {
-        let file = self.files.create(REPLACEMENT, 0)?;
-        let mut end = RecordsEnd { offset: 0, last: state.purged.as_ref().map_or(0, |purged| purged.index) };
-        end.offset += write_verified(&*file, RecordBuilder::header(number, state), number, 0)?;
-
-        for (run, range) in entries {
-            let mut from = range.start;
-            while from < range.end {
-                let batch = run.read(from..range.end, self.options.batch_bytes)?;
-                end.last = batch.last().ok_or(io::ErrorKind::UnexpectedEof)?.index;
-                from = end.last + 1;
-
-                let mut record = RecordBuilder::new(RecordKind::Batch);
-                for entry in &batch {
-                    record.entry(entry);
-                }
-                end.offset += write_verified(&*file, record, number, end.offset)?;
-            }
-        }
-
-        // The space of the seal is written, too, so that it is allocated when the disk is full.
-        let size = marker::segment_size(end.offset + SEAL);
-        file.write_at(&vec![0; (size - end.offset) as usize], end.offset)?;
-        Marker::at(end).write(number, &*file, size)?;
-        file.sync()
     }
 }
 
@@ -165,6 +136,57 @@ impl Replacement {
         }
         FoundLog::read(files, location, options)
     }
+}
+
+impl Scrubber {
+    /// Copies this hard state and these entries of the open log to a new segment, because its own segments are damaged or
+    /// deleted. A start reads that segment like a replacement. The log must not be written any more. Blocks.
+    pub(crate) fn write_copy(
+        &self,
+        options: Options,
+        state: &HardState,
+        entries: (LogReader, Range<u64>),
+    ) -> io::Result<()> {
+        let number = self.witness.current().segment + REPLACEMENT_STEP;
+        write_segment(&*self.files, options, number, state, &[entries])?;
+
+        self.rotation.copy.get_or_init(|| number);
+        self.files.rename(REPLACEMENT, &segment::name(number))?;
+        self.files.sync()
+    }
+}
+
+fn write_segment(
+    files: &dyn Files,
+    options: Options,
+    number: u64,
+    state: &HardState,
+    entries: &[(LogReader, Range<u64>)],
+) -> io::Result<()> {
+    let file = files.create(REPLACEMENT, 0)?;
+    let mut end = RecordsEnd { offset: 0, last: state.purged.as_ref().map_or(0, |purged| purged.index) };
+    end.offset += write_verified(&*file, RecordBuilder::header(number, state), number, 0)?;
+
+    for (run, range) in entries {
+        let mut from = range.start;
+        while from < range.end {
+            let batch = run.read(from..range.end, options.batch_bytes)?;
+            end.last = batch.last().ok_or(io::ErrorKind::UnexpectedEof)?.index;
+            from = end.last + 1;
+
+            let mut record = RecordBuilder::new(RecordKind::Batch);
+            for entry in &batch {
+                record.entry(entry);
+            }
+            end.offset += write_verified(&*file, record, number, end.offset)?;
+        }
+    }
+
+    // The space of the seal is written, too, so that it is allocated when the disk is full.
+    let size = marker::segment_size(end.offset + SEAL);
+    file.write_at(&vec![0; (size - end.offset) as usize], end.offset)?;
+    Marker::at(end).write(number, &*file, size)?;
+    file.sync()
 }
 
 /// Writes a record at `offset` and reads it back. Returns its length.

@@ -117,7 +117,8 @@ impl Scrubber {
             names => names?,
         };
         let own = first..=self.witness.current().segment + 1;
-        if names.iter().filter_map(|name| segment::number(name)).any(|number| !own.contains(&number)) {
+        let is_own = |number: u64| own.contains(&number) || self.rotation.copy.get() == Some(&number);
+        if !names.iter().filter_map(|name| segment::number(name)).all(is_own) {
             return Ok(true);
         }
 

@@ -187,8 +187,9 @@ pub enum FatalError {
     #[error(
         "member {member:x} has committed entry {committed}, but the leader has entry {leaders}: the other members \
          have lost writes that this one has. To keep them, stop all members, start this one alone, save a backup \
-         from it, and restore that on all members. To give them up, move its data directory away and start the member \
-         again: it gets the data of the others"
+         from it, and restore that on all members, which lose what they have written since. To give them up, move its \
+         data directory away and start the member again: it gets the data of the others. If the others are no majority, \
+         restore all members from a backup of one of them instead"
     )]
     Contradicted {
         /// Member ID.

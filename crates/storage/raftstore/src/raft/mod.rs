@@ -45,6 +45,6 @@ pub(crate) use log_identity::are_of_one_log;
 pub use log_position::LogPosition;
 pub use peers::{Peer, PeerError, PeerFuture, Peers, Rejection, Transport};
 pub use salvage::Doubt;
-pub(crate) use salvage::{Salvage, latest_vote, required_state, salvage, state_after};
+pub(crate) use salvage::{Salvage, entries_after, latest_vote, required_state, salvage, state_after};
 pub use snapshot_sender::snapshot_parts;
 pub use types::Member;

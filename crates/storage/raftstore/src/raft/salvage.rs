@@ -122,9 +122,7 @@ pub(crate) fn salvage(found: &FoundLog, applied: Option<EntryId>) -> io::Result<
         has_newest_run = false;
         let Some((first, last)) = run.range() else { continue };
 
-        // The entries of a former leader can still be there if a snapshot was being installed.
-        let applied_here = applied.map(|applied| read_id(run, applied.index)).transpose()?.flatten();
-        if applied_here.is_some() && applied_here != applied {
+        if contradicts(run, applied)? {
             continue;
         }
         if first > first_wanted && !continues(&entries, run, first)? {
@@ -147,6 +145,23 @@ pub(crate) fn salvage(found: &FoundLog, applied: Option<EntryId>) -> io::Result<
     let is_whole = found.end().is_intact() && (found.damage().is_empty() || has_newest_run);
     let doubt = if is_whole { None } else { doubt(found, last)? };
     Ok(Salvage { entries, last, doubt })
+}
+
+/// The entries of an open log that continue the state at `applied`; `None` if there are none.
+///
+/// # Errors
+/// If an entry can't be read.
+pub(crate) fn entries_after(log: &LogReader, applied: Option<EntryId>) -> io::Result<Option<Range<u64>>> {
+    let first_wanted = applied.map_or(0, |applied| applied.index + 1);
+    let Some((first, last)) = log.range() else { return Ok(None) };
+    let continues = (first..=last).contains(&first_wanted) && !contradicts(log, applied)?;
+    Ok(continues.then_some(first_wanted..last + 1))
+}
+
+/// The entries of a former leader can still be there if a snapshot was being installed.
+fn contradicts(run: &LogReader, applied: Option<EntryId>) -> io::Result<bool> {
+    let applied_here = applied.map(|applied| read_id(run, applied.index)).transpose()?.flatten();
+    Ok(applied_here.is_some() && applied_here != applied)
 }
 
 /// Whether `run`, which begins at `first`, continues the kept entries. The lost records between them may have replaced

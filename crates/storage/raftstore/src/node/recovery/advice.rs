@@ -54,11 +54,10 @@ impl Recovery {
                 "its files may have the only copy of acknowledged writes, so it leaves them as they are.{absent} Repair \
                  or mount the disk, or start the other members. If neither is possible, restore a backup, or {accept}"
             ),
-            Reason::NoData => format!(
-                "it has none of its data, and no member with data responds.{absent} Mount log/, snapshots/ and state/, \
-                 and start all members. If the data of all members is lost, restore a backup (`pintle ctl snapshot \
-                 restore`)"
-            ),
+            Reason::NoData => "it has none of its data, and no member with data responds. Mount log/, snapshots/ and \
+                 state/ on all members, and start those that are down. If the data of all members is lost, restore a \
+                 backup (`pintle ctl snapshot restore`)"
+                .to_owned(),
             Reason::OnlyCopy => format!(
                 "its process may have the only copy of the data, so don't stop it, and save a backup now. It restarts \
                  by itself when its files are back, or when a majority of the other voters has the data. If neither \

@@ -112,7 +112,7 @@ pub struct Loss {
 /// What the next start would find in the directory of a frozen member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Directory {
-    /// Verified files with everything that the member has applied.
+    /// Verified files with everything that the member has applied or logged.
     Complete,
     /// The member's own files, but they lack data that it can't write again.
     Incomplete,

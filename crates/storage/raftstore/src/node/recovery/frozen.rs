@@ -7,6 +7,7 @@ use crate::executor::{self, Device};
 use crate::node::member_file::Owner;
 use crate::node::propose::WRITE_TIMEOUT;
 use crate::node::{DataDirError, FatalError, Inner, Node, Part};
+use crate::raft;
 use crate::snapshots::SnapshotError;
 use std::io;
 use std::sync::Arc;
@@ -163,7 +164,7 @@ impl Inner {
         Ok(if is_own { Directory::Incomplete } else { Directory::Gone })
     }
 
-    /// Makes sure that verified files have everything that this member has applied. Blocks.
+    /// Makes sure that verified files have everything that this member has applied or logged. Blocks.
     fn complete_files(&self) -> io::Result<()> {
         self.repair_small_files()?;
         // This creates the directory if it was deleted.
@@ -183,6 +184,14 @@ impl Inner {
             Err(error) => return Err(io::Error::other(error)),
         }
 
+        if !is_log_intact && let Err(error) = self.save_unapplied_entries() {
+            // What this process can't read is not lost by its end.
+            if self.log_reader.damage().is_none() {
+                return Err(error);
+            }
+            tracing::warn!(%error, "can't save the last entries of the log; the next start asks the other members");
+        }
+
         let part = if is_log_intact { self.damage().0 } else { Part::Log };
         match self.member_file.change(|contents| contents.repairing = Some(part)) {
             Err(error) if is_log_intact => {
@@ -192,6 +201,17 @@ impl Inner {
             // Without the record, a start would take a deleted log for a disk that is not mounted.
             recorded => recorded.map_err(io::Error::other),
         }
+    }
+
+    /// The snapshot lacks the entries that are not applied yet, and a leader may have committed them. Blocks.
+    fn save_unapplied_entries(&self) -> io::Result<()> {
+        let applied = self.store.newest_snapshot().map(|file| file.entry_id);
+        let Some(range) = raft::entries_after(&self.log_reader, applied)? else { return Ok(()) };
+
+        // This creates the directory if it was deleted.
+        self.data_dir.log_files().map_err(io::Error::other)?;
+        let state = raft::state_after(applied, self.log_reader.state().vote);
+        self.log_scrubber.write_copy(self.resource_limits.log, &state, (self.log_reader.clone(), range))
     }
 
     /// Ends the process. A member that has to rejoin leaves its peers in the directory, because its flags may name none.
