@@ -258,7 +258,7 @@ impl SelectionPredicate {
         };
         let version = field_version(&self.endpoint);
         let object =
-            decode(&mut permit, &self.endpoint.resource, version, entry, entry.mod_revision()).ok()?;
+            decode(&mut permit, 0, &self.endpoint.resource, version, entry, entry.mod_revision()).ok()?;
         Some(read(&object))
     }
 

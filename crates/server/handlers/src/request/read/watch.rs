@@ -51,7 +51,8 @@ pub(super) async fn watch(
     let minimum = server.config.min_request_timeout;
     let timeout = options.timeout.unwrap_or_else(|| server.sources.spread(minimum, minimum));
     let format = negotiated.format;
-    let encoder = ResponseEncoder::new(&server, &endpoint, negotiated, query)?;
+    let encoder =
+        ResponseEncoder::new(&server, &endpoint, negotiated, query)?.for_read(&request.received.head);
 
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.storage.cache.resource(prefix);

@@ -6,8 +6,9 @@ mod memory;
 
 pub(crate) use content_type::content_type;
 pub(crate) use memory::{
-    memory_of, reserve_for_document, reserve_for_expected_object, reserve_for_message, reserve_for_object,
-    reserve_for_response, reserve_for_values, reserve_memory, size_with_defaults,
+    has_stored_nothing, memory_of, reserve_for_decoded_object, reserve_for_document,
+    reserve_for_expected_object, reserve_for_message, reserve_for_object, reserve_for_response,
+    reserve_for_values, reserve_memory,
 };
 
 use crate::request::respond;

@@ -14,14 +14,16 @@ mod type_errors;
 
 use super::document;
 use super::negotiate::{As, Format, Negotiated};
-use crate::request::receive::size_with_defaults;
+use crate::request::receive::memory_of;
 use crate::server::Server;
 use bytes::Bytes;
+use http::request::Parts;
 use objects::Objects;
 use pintle_context::Query;
 use pintle_flowcontrol::cpu::WorkPermit;
+use pintle_flowcontrol::memory::RequestMemory;
 use pintle_meta::{KubernetesVersion, List, Map, Object, Status, Str, Value};
-use pintle_resources::{ResourceEndpoint, undecodable_status};
+use pintle_resources::{Conversions, ResourceEndpoint, undecodable_status, work_size};
 use pintle_schema::resource::{Resource, Version, View};
 use pintle_schema::table::{self, IncludeObject};
 use pintle_schema::{form, partial, serve};
@@ -41,6 +43,8 @@ pub(crate) struct ResponseEncoder {
     group_version: Str,
     /// Name of the object that the table of a list marks as the default.
     default_name: Option<Str>,
+    /// Pays for what a conversion webhook gets and returns. A write has none, because it can no longer be rejected.
+    payer: Option<Arc<RequestMemory>>,
 }
 
 /// One page of a list.
@@ -94,7 +98,21 @@ impl ResponseEncoder {
             include,
             group_version: endpoint.version().kind.api_version(),
             default_name: None,
+            payer: None,
         })
+    }
+
+    /// The encoder of the get, list or watch with this head.
+    pub(crate) fn for_read(mut self, head: &Parts) -> ResponseEncoder {
+        if self.has_webhook() {
+            self.payer = memory_of(head);
+        }
+        self
+    }
+
+    /// The conversion webhooks, at the cost of this request.
+    pub(crate) fn conversions(&self) -> Conversions {
+        self.server.apis.conversions.paid_by(self.payer.clone())
     }
 
     /// Response with a cached object.
@@ -158,16 +176,12 @@ impl ResponseEncoder {
 
     /// One converted entry for each stored one. The futures are boxed, because this one is a part of every read.
     async fn convert(&self, stored: Vec<Arc<Entry>>) -> Result<Vec<Arc<Entry>>, Status> {
-        let ResponseEncoder { server, endpoint, .. } = self;
+        let endpoint = &self.endpoint;
+        let conversions = self.conversions();
         if self.is_metadata_only() {
-            return Ok(Box::pin(server.apis.conversions.metadata(
-                &endpoint.resource,
-                endpoint.version(),
-                stored,
-            ))
-            .await);
+            return Box::pin(conversions.metadata(&endpoint.resource, endpoint.version(), stored)).await;
         }
-        Box::pin(server.apis.conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
+        Box::pin(conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
     }
 
     /// Response with an object.
@@ -361,7 +375,10 @@ impl ResponseEncoder {
     }
 
     fn value(&self, permit: &mut WorkPermit, entry: &Entry, revision: Revision) -> Result<Value, Status> {
-        decode(permit, &self.endpoint.resource, self.endpoint.version(), entry, revision)
+        let is_indented = self.negotiated.pretty || self.negotiated.format == Format::Yaml;
+        let indentation =
+            if is_indented { entry.value().map_or(0, |stored| work_size::of_indentation(stored)) } else { 0 };
+        decode(permit, indentation, &self.endpoint.resource, self.endpoint.version(), entry, revision)
     }
 
     fn partial(&self, object: &Value, version: &str) -> Value {
@@ -414,13 +431,14 @@ impl ListMeta {
     }
 }
 
-/// The only way in which a get, list or watch decodes a stored object. The permit holds the memory for the object and its
-/// encoding, so keep it until the object is dropped.
+/// The only way in which a get, list or watch decodes a stored object. The permit holds the memory for the object, its
+/// encoding and `further_bytes`, so keep it until the object is dropped.
 ///
 /// # Errors
 /// 500 if the stored bytes can't be decoded.
 pub(crate) fn decode(
     permit: &mut WorkPermit,
+    further_bytes: usize,
     resource: &Resource,
     version: &Version,
     entry: &Entry,
@@ -429,7 +447,7 @@ pub(crate) fn decode(
     let bytes = entry.value().map_err(Status::internal)?;
     let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
 
-    permit.reserve(size_with_defaults(resource, bytes));
+    permit.reserve(work_size::of_stored(resource, bytes) + further_bytes);
     form::from_stored(resource, storage, version, bytes, revision.get())
         .map_err(|error| undecodable_status(entry.key(), &error))
 }

@@ -3,8 +3,9 @@
 use super::ResponseEncoder;
 use crate::request::respond::As;
 use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
+use pintle_flowcontrol::memory::Part;
 use pintle_meta::{Object as _, Status, Str, Value};
-use pintle_resources::cache_status;
+use pintle_resources::{cache_status, no_memory_status};
 use pintle_watchcache::{Entry, ListReader};
 use std::sync::Arc;
 use std::vec;
@@ -12,9 +13,11 @@ use tokio::task::coop::consume_budget;
 
 /// Number of objects that a webhook gets at once.
 const BATCH_OBJECTS: usize = 500;
-/// Bytes of the objects that a webhook gets at once. The last object may exceed this. The response has a
-/// limit of 3 MiB.
+/// Bytes of the objects that a webhook gets at once. The last object may exceed this.
 const BATCH_BYTES: usize = 1024 * 1024;
+
+/// Factor up to which a conversion may enlarge objects without a reservation.
+const USUAL_GROWTH: usize = 2;
 
 /// Iterator over the objects of a list. A clone continues at the same position.
 #[derive(Clone, Debug)]
@@ -69,6 +72,10 @@ async fn next_batch(reader: &mut ListReader) -> Result<Vec<Arc<Entry>>, Status> 
     Ok(batch)
 }
 
+fn size_of_all(entries: &[Arc<Entry>]) -> usize {
+    entries.iter().map(|entry| entry.size()).sum()
+}
+
 impl ResponseEncoder {
     /// The objects, converted if a webhook has to do that. It converts all of them before the response
     /// begins, so that its failure becomes the status.
@@ -79,14 +86,30 @@ impl ResponseEncoder {
         };
 
         let mut converted = Vec::new();
+        let mut growth = 0;
         loop {
             let batch = next_batch(&mut reader).await?;
             if batch.is_empty() {
                 return Ok(Objects::Collected(converted.into_iter()));
             }
 
-            converted.extend(self.convert(batch).await?);
+            let stored_size = size_of_all(&batch);
+            let batch = self.convert(batch).await?;
+            growth += size_of_all(&batch).saturating_sub(USUAL_GROWTH * stored_size);
+            self.reserve_for_growth(growth)?;
+            converted.extend(batch);
         }
+    }
+
+    /// Converted objects are shared, and stay in memory like the stored ones. But defaults or the webhook can make them any
+    /// number of times as large.
+    fn reserve_for_growth(&self, bytes: usize) -> Result<(), Status> {
+        let Some(payer) = &self.payer else { return Ok(()) };
+        if bytes > self.server.flows.memory.capacity() / 2 {
+            let text = "the converted objects don't fit in memory; list fewer at a time with `limit`, or raise the server's memory limit";
+            return Err(Status::too_many_requests(text, 1));
+        }
+        payer.try_reserve(Part::Body, bytes).map_err(no_memory_status)
     }
 
     /// Sorts the objects for the response. Only tables of some kinds are not in the order of keys.
