@@ -2,7 +2,6 @@
 
 use super::*;
 use futures_util::FutureExt;
-use futures_util::FutureExt;
 use pintle_meta::Value;
 use pintle_schema::yaml;
 use pintle_storage::memory::Memory;
