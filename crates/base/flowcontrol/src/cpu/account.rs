@@ -31,8 +31,6 @@ struct Counters {
     poll_cost: AtomicU64,
     /// Key of the flow in the queue; 0 if none of its requests waits. Only the queue writes it.
     queue_key: AtomicU64,
-    /// Request threads that are in long polls of the flow. It changes only under the lock of their queue.
-    long_polls: AtomicU64,
 }
 
 /// Virtual time that `cost` is for a flow with `shares`.
@@ -78,18 +76,6 @@ impl CpuAccount {
         let decayed = before - before / COST_DECAY;
         let peak = nanos(cost.min(EXPECTED_COST_MAX)).max(decayed);
         self.0.poll_cost.store(peak, Relaxed);
-    }
-
-    pub(super) fn has_long_poll(&self) -> bool {
-        self.0.long_polls.load(Relaxed) > 0
-    }
-
-    pub(super) fn begin_long_poll(&self) {
-        self.0.long_polls.fetch_add(1, Relaxed);
-    }
-
-    pub(super) fn end_long_poll(&self) {
-        self.0.long_polls.fetch_sub(1, Relaxed);
     }
 
     pub(super) fn queue_key(&self) -> u64 {

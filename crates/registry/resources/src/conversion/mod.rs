@@ -10,7 +10,6 @@
 
 mod entries;
 mod metadata;
-mod originals;
 mod response;
 mod review;
 mod webhook;
@@ -21,7 +20,6 @@ use crate::storage_errors::stored_status;
 use bytes::Bytes;
 use entries::{Calls, ConversionCache};
 use parking_lot::Mutex;
-use pintle_flowcontrol::memory::RequestMemory;
 use pintle_meta::{GroupResource, ObjectMut, Status, Str, Value};
 use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::resource::Version;
@@ -44,8 +42,6 @@ pub struct Conversions {
     calls: Arc<Calls>,
     /// Resources whose metadata is read without the webhook.
     paused: Arc<TtlCache<GroupResource, ()>>,
-    /// The read that pays for the calls which this clone starts.
-    payer: Option<Arc<RequestMemory>>,
 }
 
 impl Conversions {
@@ -61,14 +57,7 @@ impl Conversions {
             paused: Arc::new(TtlCache::new(FAILURES_MAX)),
             clients,
             calls: Arc::default(),
-            payer: None,
         }
-    }
-
-    /// A clone for a get, list or watch, whose conversions fail with 429 if `payer` has no room for them.
-    #[must_use]
-    pub fn paid_by(&self, payer: Option<Arc<RequestMemory>>) -> Conversions {
-        Conversions { payer, ..self.clone() }
     }
 
     /// Drops the clients and results of CRDs that have changed or were deleted.

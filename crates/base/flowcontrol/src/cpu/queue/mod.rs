@@ -131,15 +131,9 @@ impl<W> FairQueue<W> {
         self.take(account.queue_key(), ticket)
     }
 
-    /// Whether a flow waits that `may_run`.
-    pub(super) fn has_waiter(&self, may_run: impl Fn(&CpuAccount) -> bool) -> bool {
-        self.flows.values().any(|flow| may_run(&flow.account))
-    }
-
     /// Removes the waiters whose turn it is: short requests that take about `time` together, and at most one that
-    /// runs in slices. A flow that fails `may_run` keeps its place.
-    pub(super) fn next_batch(&mut self, time: Duration, may_run: impl Fn(&CpuAccount) -> bool) -> Vec<W> {
-        let mut passed_over = Vec::new();
+    /// runs in slices.
+    pub(super) fn next_batch(&mut self, time: Duration) -> Vec<W> {
         let mut batch = Vec::with_capacity(self.len.min(BATCH_MAX));
         let mut cost = Duration::ZERO;
 
@@ -148,11 +142,6 @@ impl<W> FairQueue<W> {
             && let Some((position, key)) = self.order.pop_first()
         {
             let flow = self.flows.get_mut(&key).expect("each flow of the order has waiters");
-            if !may_run(&flow.account) {
-                passed_over.push((position, key));
-                continue;
-            }
-
             let used = flow.account.virtual_time();
             if used > position {
                 // Accounts are charged without the queue, so a flow is only sorted again when it comes up.
@@ -183,7 +172,6 @@ impl<W> FairQueue<W> {
             }
         }
 
-        self.order.extend(passed_over);
         batch
     }
 

@@ -4,21 +4,16 @@
 //! ```text
 //! request is woken > fair queue > batch of one thread > poll > charge
 //!                        ^                |
-//!                        +---- monitor ---+  takes the rest of the batch from a long poll, and gives it to a spare thread
+//!                        +---- monitor ---+  takes the rest of the batch from a long poll, and starts another thread
 //! ```
 
 mod monitor;
-mod permit;
 mod request;
 mod runner;
 #[cfg(test)]
 mod tests;
 
-pub use permit::{NeedsThread, ThreadsOfRequest, WorkPermit};
-
-use super::CpuAccount;
 use super::queue::{FairQueue, QueueSummary};
-use crate::memory::MemoryBudget;
 use crate::{Flow, RequestUsage};
 use parking_lot::Mutex;
 use request::{Job, Request};
@@ -31,9 +26,6 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 /// Expected time of a batch. A longer one makes larger cohorts, and lets the requests of other flows wait longer.
 const BATCH_TIME: Duration = Duration::from_millis(4);
 
-/// Most request threads for each worker. One flow gets at most two of them.
-const THREADS_PER_WORKER: usize = 8;
-
 /// The request threads of one server. They start when they are needed, and end when they have been idle for a while.
 #[derive(Clone, Debug)]
 pub struct RequestThreads(Arc<Shared>);
@@ -44,9 +36,8 @@ struct Shared {
     /// Most threads that take work at a time. Threads in long polls don't count.
     active_max: usize,
     stack_size: usize,
-    budget: Arc<MemoryBudget>,
     summary: QueueSummary,
-    /// Number of threads that have been replaced, and are still in their long polls. It changes only under the lock.
+    /// Number of threads that have been replaced, and are still in their long polls.
     long_polls: AtomicUsize,
     state: Mutex<State>,
 }
@@ -64,11 +55,11 @@ struct State {
 }
 
 impl RequestThreads {
-    /// Threads for the workers of the current runtime, each with a stack of `stack_size` bytes. Permits draw on `budget`.
+    /// As many threads as the current runtime has workers, each with a stack of `stack_size` bytes.
     ///
     /// # Panics
     /// Outside of a runtime.
-    pub fn for_current_runtime(stack_size: usize, budget: Arc<MemoryBudget>) -> RequestThreads {
+    pub fn for_current_runtime(stack_size: usize) -> RequestThreads {
         let runtime = Handle::current();
         let active_max = runtime.metrics().num_workers();
 
@@ -82,15 +73,7 @@ impl RequestThreads {
             has_monitor: false,
         });
         let long_polls = AtomicUsize::new(0);
-        RequestThreads(Arc::new(Shared {
-            runtime,
-            active_max,
-            stack_size,
-            budget,
-            summary,
-            long_polls,
-            state,
-        }))
+        RequestThreads(Arc::new(Shared { runtime, active_max, stack_size, summary, long_polls, state }))
     }
 
     /// Whether the runtime allows request threads. One with a single thread does not: a simulation uses it so that a seed
@@ -115,21 +98,11 @@ impl RequestThreads {
 
     /// Whether requests have waited for a thread for 10 ms without a break, or long polls use all processors. Takes no lock.
     pub fn is_contended(&self) -> bool {
-        self.0.summary.is_contended() || self.long_polls() >= self.0.active_max
+        self.0.summary.is_contended() || self.long_polls_use_all_processors()
     }
 
-    fn long_polls(&self) -> usize {
-        self.0.long_polls.load(Ordering::Relaxed)
-    }
-
-    /// While there are more long polls than workers, a further one would only slow the others down. So a flow that has
-    /// one waits, and the spare threads remain for other flows.
-    fn may_run(&self, flow: &CpuAccount) -> bool {
-        self.long_polls() <= self.0.active_max || !flow.has_long_poll()
-    }
-
-    fn has_work(&self, state: &State) -> bool {
-        state.queue.has_waiter(|flow| self.may_run(flow))
+    fn long_polls_use_all_processors(&self) -> bool {
+        self.0.long_polls.load(Ordering::Relaxed) >= self.0.active_max
     }
 
     /// Whether the flow has used no more time than the waiting flows, and none of its requests waits. Takes no lock.
@@ -161,7 +134,6 @@ impl RequestThreads {
         }
 
         if state.active.len() < self.0.active_max
-            && self.has_work(state)
             && let Some(runner) = state.idle.pop()
         {
             runner.wake();
@@ -174,7 +146,7 @@ impl RequestThreads {
 
     /// Removes the requests whose turn it is from the queue.
     fn next_batch(&self, state: &mut State) -> Vec<Job> {
-        let batch = state.queue.next_batch(BATCH_TIME, |flow| self.may_run(flow));
+        let batch = state.queue.next_batch(BATCH_TIME);
         self.0.summary.update(&state.queue);
         batch
     }

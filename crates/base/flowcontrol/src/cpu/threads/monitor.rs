@@ -2,7 +2,7 @@
 //! requests wait. So a quiet server does not pay for it.
 
 use super::runner::Runner;
-use super::{RequestThreads, State, THREADS_PER_WORKER};
+use super::{RequestThreads, State};
 use crate::cpu::LONG_POLL;
 use std::sync::Once;
 use std::sync::atomic::Ordering;
@@ -41,7 +41,9 @@ impl RequestThreads {
 
     fn replace_long_polls(&self, state: &mut State) {
         for runner in std::mem::take(&mut state.active) {
-            let Some(waiters) = runner.give_way() else {
+            // As long as there is a processor for each long poll, it need not be slower than other work.
+            let lowers_priority = self.long_polls_use_all_processors();
+            let Some(waiters) = runner.give_way(lowers_priority) else {
                 state.active.push(runner);
                 continue;
             };
@@ -53,14 +55,9 @@ impl RequestThreads {
         }
     }
 
+    /// Only the monitor starts threads, because a new thread inherits a lowered priority.
     fn start_threads(&self, state: &mut State) {
-        if !self.has_work(state) {
-            return;
-        }
-
-        let free_places = self.0.active_max - state.active.len();
-        let spare = THREADS_PER_WORKER * self.0.active_max - state.active.len() - self.long_polls();
-        let wanted = free_places.min(spare).min(state.queue.len());
+        let wanted = (self.0.active_max - state.active.len()).min(state.queue.len());
         for _ in state.idle.len()..wanted {
             match Runner::start(self) {
                 Ok(runner) => state.active.push(runner),

@@ -1,9 +1,8 @@
 //! One request thread: it takes batches from the queue, and polls their requests.
 
-use super::permit::mark_request_thread;
 use super::request::{Job, Request};
 use super::{RequestThreads, State};
-use crate::cpu::{CpuAccount, LONG_POLL};
+use crate::cpu::LONG_POLL;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io;
@@ -30,8 +29,14 @@ struct Work {
     batch: VecDeque<Job>,
     /// The request that is being polled, and since when.
     polled: Option<(Arc<Request>, Instant)>,
-    /// The flow of the long poll, once another thread has taken the place of this one.
-    replaced_in: Option<CpuAccount>,
+    /// Set once another thread has taken the place of this one.
+    replacement: Option<Replacement>,
+    priority: Priority,
+}
+
+#[derive(Debug)]
+struct Replacement {
+    has_low_priority: bool,
 }
 
 impl Runner {
@@ -55,32 +60,32 @@ impl Runner {
         !self.work.lock().batch.is_empty()
     }
 
-    /// If the thread is in a long poll, it stops taking work, and this returns the rest of its batch.
-    pub(super) fn give_way(&self) -> Option<VecDeque<Job>> {
+    /// If the thread is in a long poll, it stops taking work, and this returns the rest of its batch. With
+    /// `lowers_priority`, the kernel then prefers the other threads.
+    pub(super) fn give_way(&self, lowers_priority: bool) -> Option<VecDeque<Job>> {
         let mut work = self.work.lock();
         let (request, _) = work.polled.take_if(|(_, since)| since.elapsed() >= LONG_POLL)?;
 
         // The poll is only charged when it ends. Until then, its flow would go first with each of its other requests.
         request.charge(LONG_POLL, LONG_POLL);
 
-        request.account().begin_long_poll();
-        work.replaced_in = Some(request.account().clone());
+        let has_low_priority = lowers_priority && work.priority.lower();
+        work.replacement = Some(Replacement { has_low_priority });
         Some(std::mem::take(&mut work.batch))
     }
 
     fn run(self: Arc<Runner>, threads: &RequestThreads) {
-        mark_request_thread(&threads.0.budget);
+        self.work.lock().priority = Priority::of_current_thread();
 
         let mut state = threads.0.state.lock();
         loop {
-            if let Some(flow) = self.run_batches(threads, &mut state) {
-                flow.end_long_poll();
+            let replacement = self.run_batches(threads, &mut state);
+            if let Some(Replacement { has_low_priority }) = replacement {
                 threads.0.long_polls.fetch_sub(1, Ordering::Relaxed);
 
-                // Requests may have waited for the end of this poll.
-                if state.active.len() < threads.0.active_max {
-                    state.active.push(Arc::clone(&self));
-                    continue;
+                // A process needs a privilege to raise a priority again.
+                if has_low_priority {
+                    return;
                 }
             }
 
@@ -90,9 +95,12 @@ impl Runner {
         }
     }
 
-    /// Takes batches until none is left, or the thread has been replaced. Returns the flow of its long poll then.
-    /// The thread is not active afterwards.
-    fn run_batches(&self, threads: &RequestThreads, state: &mut MutexGuard<'_, State>) -> Option<CpuAccount> {
+    /// Takes batches until none is left, or the thread has been replaced. The thread is not active afterwards.
+    fn run_batches(
+        &self,
+        threads: &RequestThreads,
+        state: &mut MutexGuard<'_, State>,
+    ) -> Option<Replacement> {
         loop {
             let batch = threads.next_batch(state);
             if batch.is_empty() {
@@ -101,9 +109,9 @@ impl Runner {
             }
 
             self.begin_batch(threads, state, batch);
-            let replaced_in = MutexGuard::unlocked(state, || self.run_batch(threads));
-            if replaced_in.is_some() {
-                return replaced_in;
+            let replacement = MutexGuard::unlocked(state, || self.run_batch(threads));
+            if replacement.is_some() {
+                return replacement;
             }
         }
     }
@@ -123,7 +131,7 @@ impl Runner {
     }
 
     /// Polls the requests of the batch. Returns early if the thread has been replaced.
-    fn run_batch(&self, threads: &RequestThreads) -> Option<CpuAccount> {
+    fn run_batch(&self, threads: &RequestThreads) -> Option<Replacement> {
         let mut work = self.work.lock();
         while let Some(job) = work.batch.pop_front() {
             let request = Arc::clone(job.metadata());
@@ -134,12 +142,12 @@ impl Runner {
             work.polled = None;
 
             let next_stage = request.take_next_stage();
-            if let Some(flow) = work.replaced_in.take() {
+            if let Some(replacement) = work.replacement.take() {
                 drop(work);
                 if let Some(job) = next_stage {
                     threads.enqueue(job);
                 }
-                return Some(flow);
+                return Some(replacement);
             }
             work.batch.extend(next_stage);
         }
@@ -158,5 +166,36 @@ impl Runner {
             state.idle.retain(|runner| !Arc::ptr_eq(runner, self));
         }
         is_active
+    }
+}
+
+/// The priority of one thread in the kernel. Only Linux has one for each thread.
+#[derive(Debug, Default)]
+struct Priority(Option<rustix::process::Pid>);
+
+impl Priority {
+    /// Added to the nice value. The thread then gets about a tenth of the time of another one.
+    const LOWER_BY: i32 = 10;
+
+    fn of_current_thread() -> Priority {
+        #[cfg(target_os = "linux")]
+        return Priority(Some(rustix::thread::gettid()));
+        #[cfg(not(target_os = "linux"))]
+        Priority(None)
+    }
+
+    /// Returns whether the priority has been lowered.
+    fn lower(&self) -> bool {
+        use rustix::process::{getpriority_process, setpriority_process};
+        if self.0.is_none() {
+            return false;
+        }
+
+        let lowered =
+            getpriority_process(self.0).and_then(|nice| setpriority_process(self.0, nice + Self::LOWER_BY));
+        if let Err(error) = lowered {
+            tracing::debug!(%error, "lowering the priority of a long request failed");
+        }
+        lowered.is_ok()
     }
 }

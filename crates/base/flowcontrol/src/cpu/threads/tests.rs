@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::cpu::tests::{flow, poll_once, spin};
-use crate::cpu::{LONG_POLL, SLICE, check_slice, yield_to_cohort};
+use crate::cpu::{SLICE, check_slice, yield_to_cohort};
 use std::pin::pin;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio::time::{advance, sleep, timeout};
 const HANG_TIMEOUT: Duration = Duration::from_secs(120);
 
 fn threads() -> RequestThreads {
-    RequestThreads::for_current_runtime(1 << 20, Arc::default())
+    RequestThreads::for_current_runtime(1 << 20)
 }
 
 /// Starts a request, whose result the test must get in time.
@@ -26,19 +26,20 @@ where
     async move { timeout(HANG_TIMEOUT, task).await.unwrap() }
 }
 
-/// A request with a poll that lasts until `end` is dropped.
+/// A request with a poll that lasts until `end` is dropped. It then returns the nice value of its thread.
 struct LongPoll<F> {
     has_begun: oneshot::Receiver<()>,
     end: SyncSender<()>,
     result: F,
 }
 
-fn long_poll(threads: &RequestThreads, flow: &Arc<Flow>) -> LongPoll<impl Future<Output = ()> + use<>> {
+fn long_poll(threads: &RequestThreads, flow: &Arc<Flow>) -> LongPoll<impl Future<Output = i32> + use<>> {
     let (begun, has_begun) = oneshot::channel();
     let (end, ended) = sync_channel(1);
     let result = request(threads, flow, async move {
         begun.send(()).unwrap();
         ended.recv().unwrap_err();
+        rustix::process::getpriority_process(None).unwrap()
     });
     LongPoll { has_begun, end, result }
 }
@@ -47,77 +48,29 @@ async fn begin<F>(poll: &mut LongPoll<F>) {
     timeout(HANG_TIMEOUT, &mut poll.has_begun).await.unwrap().unwrap();
 }
 
-async fn end(poll: LongPoll<impl Future<Output = ()>>) {
+async fn end(poll: LongPoll<impl Future<Output = i32>>) -> i32 {
     drop(poll.end);
-    poll.result.await;
+    poll.result.await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn long_polls_of_many_flows_stop_neither_timers_nor_other_requests() {
     let threads = threads();
-    let flows: Vec<_> = (0..6).map(|user| flow(&user.to_string())).collect();
+    let flows: Vec<_> = (0..10).map(|user| flow(&user.to_string())).collect();
     // They arrive together, so some are in the batch of a thread whose first poll does not end.
     let mut polls: Vec<_> = flows.iter().cycle().take(40).map(|flow| long_poll(&threads, flow)).collect();
-    for poll in &mut polls[..flows.len()] {
+    for poll in &mut polls {
         begin(poll).await;
     }
 
     request(&threads, &flow("other"), async { sleep(SLICE).await }).await;
+    request(&threads, &flows[0], async {}).await;
     assert!(threads.is_contended(), "flow control must not take this server for idle");
 
     for poll in polls {
         end(poll).await;
     }
-}
-
-/// Number of long polls that run at once, if these flows ask for forty. It waits for `expected` of them.
-async fn concurrent_long_polls(flows: usize, expected: usize) -> usize {
-    let threads = threads();
-    let flows: Vec<_> = (0..flows).map(|user| flow(&user.to_string())).collect();
-    let polls: Vec<_> = flows.iter().cycle().take(40).map(|flow| long_poll(&threads, flow)).collect();
-    let begun = || polls.iter().filter(|poll| !poll.has_begun.is_empty()).count();
-
-    let reached = async {
-        while begun() < expected {
-            sleep(LONG_POLL).await;
-        }
-    };
-    timeout(HANG_TIMEOUT, reached).await.unwrap();
-    // Without a bound, the monitor would start further threads meanwhile.
-    sleep(20 * LONG_POLL).await;
-    let concurrent = begun();
-
-    JoinSet::from_iter(polls.into_iter().map(|poll| async move {
-        let _kept_open = poll.has_begun;
-        drop(poll.end);
-        poll.result.await;
-    }))
-    .join_all()
-    .await;
-    concurrent
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn threads_are_bounded_for_one_flow_and_in_total() {
-    assert_eq!(concurrent_long_polls(1, 2).await, 2);
-    assert_eq!(concurrent_long_polls(40, THREADS_PER_WORKER).await, THREADS_PER_WORKER);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn work_moves_to_a_request_thread_when_it_asks_for_a_permit() {
-    let is_request_thread = || std::thread::current().name() == Some("request");
-    let usage = Arc::<RequestUsage>::default();
-    usage.flow.set(flow("reader")).unwrap();
-    let of_request = usage.scope(async { threads().of_current_request() }).await;
-
-    let work = Box::pin(async move {
-        sleep(SLICE).await;
-        let before = is_request_thread();
-        WorkPermit::acquire().await;
-        sleep(SLICE).await;
-        (before, is_request_thread())
-    });
-    assert_eq!(timeout(HANG_TIMEOUT, of_request.run(work)).await.unwrap(), (false, true));
+    request(&threads, &flows[0], async {}).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -133,16 +86,20 @@ async fn threads_are_contended_while_requests_wait() {
     assert!(threads.is_contended());
 }
 
+#[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn flow_goes_on_while_each_long_poll_has_a_processor() {
+async fn only_long_polls_without_a_processor_get_a_low_priority() {
     let threads = threads();
-    let user = flow("user");
-    let mut poll = long_poll(&threads, &user);
-    begin(&mut poll).await;
+    let flood = flow("flood");
+    let mut first = long_poll(&threads, &flood);
+    begin(&mut first).await;
+    let mut second = long_poll(&threads, &flood);
+    begin(&mut second).await;
+    request(&threads, &flood, async {}).await;
 
-    request(&threads, &user, async {}).await;
-    assert!(user.thread_cpu.has_long_poll());
-    end(poll).await;
+    let usual = rustix::process::getpriority_process(None).unwrap();
+    assert_eq!(end(second).await, (usual + 10).min(19));
+    assert_eq!(end(first).await, usual);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -166,11 +166,11 @@ impl Authorizer for Rbac {
         Box::pin(async move {
             // Unlike `index`, this counts no reference.
             if let Some(index) = &*self.0.index.load() {
-                return index.authorize(attributes).await;
+                return index.authorize(attributes);
             }
 
             match self.index().await {
-                Ok(index) => index.authorize(attributes).await,
+                Ok(index) => index.authorize(attributes),
                 Err(NotCurrent) => Evaluation::loading("roles and role bindings are not loaded yet"),
             }
         })

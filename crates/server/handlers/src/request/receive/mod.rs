@@ -6,8 +6,7 @@ mod memory;
 
 pub(crate) use content_type::content_type;
 pub(crate) use memory::{
-    has_stored_nothing, memory_of, reserve_for_decoded_object, reserve_for_document,
-    reserve_for_expected_object, reserve_for_message, reserve_for_object, reserve_for_response,
+    memory_of, reserve_for_document, reserve_for_message, reserve_for_object, reserve_for_response,
     reserve_for_values, reserve_memory,
 };
 

@@ -2,9 +2,8 @@
 
 use super::objects::{Object, Objects};
 use super::streamed_list::{self, Items};
-use super::{ResponseEncoder, SharedForm};
+use super::{ResponseEncoder, SharedForm, with_late_defaults};
 use crate::request::respond::Format;
-use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::value::{to_pretty_json, write_json};
 use pintle_meta::{List, Map, Status, Str, Value};
 use pintle_schema::yaml;
@@ -24,9 +23,8 @@ impl ResponseEncoder {
         let (head, frame) = Frame::new(text, empty);
         let content_type = self.negotiated.format.content_type();
 
-        let threads = self.server.flows.threads.of_current_request();
         let items = TextItems { encoder: self, objects, frame };
-        streamed_list::respond(content_type, head, items, threads).await
+        streamed_list::respond(content_type, head, items).await
     }
 }
 
@@ -47,18 +45,12 @@ impl Items for TextItems {
         match (object, self.encoder.shared_form()) {
             (Object::Stored(entry), Some(SharedForm::Json)) => {
                 self.frame.separate(out);
-                if self.encoder.copy_json_item(&entry, out).is_none() {
-                    let permit = &mut WorkPermit::acquire().await;
-                    let object =
-                        self.encoder.encoded(permit, SharedForm::Json, &entry, entry.mod_revision())?;
-                    self.encoder.put_json_item(&object, out);
-                }
+                self.encoder.put_json_item(&entry, out)?;
             }
-            (object, _) => {
-                let permit = &mut WorkPermit::acquire().await;
-                let object = self.encoder.object_value(permit, object)?;
-                self.frame.item(self.encoder.item(object)?, out);
-            }
+            (object, _) => with_late_defaults(&self.encoder.endpoint, || {
+                let object = self.encoder.object_value(object)?;
+                self.encoder.item(object).map(|item| self.frame.item(item, out))
+            })?,
         }
         Ok(true)
     }

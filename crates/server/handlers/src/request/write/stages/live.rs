@@ -5,12 +5,10 @@
 //!
 //! The stored object is decoded for each write. Decoded objects are not cached, to save memory.
 
-use crate::request::receive;
 use crate::request::write::context::WriteContext;
 use bytes::Bytes;
-use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::{Status, Value};
-use pintle_resources::{cache_status, storage_status, stored_status, undecodable_status, work_size};
+use pintle_resources::{cache_status, storage_status, stored_status, undecodable_status};
 use pintle_schema::{Struct, decode, form};
 use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision};
 use pintle_watchcache::{Error as CacheError, Freshness};
@@ -55,30 +53,6 @@ pub(crate) async fn get(ctx: &WriteContext, name: &str) -> Result<Option<LiveObj
     }
 }
 
-/// The object that a write begins with.
-pub(crate) async fn get_for_first_attempt(
-    ctx: &WriteContext,
-    name: &str,
-    is_dry_run: bool,
-) -> Result<Option<LiveObject>, Status> {
-    // Only the defaults of a CRD can make an object much larger than its stored bytes.
-    let may_grow = ctx.endpoint.resource.is_custom();
-    let may_be_rejected = may_grow && receive::has_stored_nothing(&ctx.head, &ctx.info);
-
-    // A dry run has no transaction that would find a cached object outdated.
-    let live = if is_dry_run {
-        reserve_before_storage(ctx, name)?;
-        get_stored(ctx, name).await?
-    } else {
-        get(ctx, name).await?
-    };
-
-    if may_grow && let Some(live) = &live {
-        receive::reserve_for_decoded_object(&ctx.head, &live.object, may_be_rejected)?;
-    }
-    Ok(live)
-}
-
 /// The object of this name from the watch cache; `None` also if it could not be decrypted at that time.
 pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
     let found = match ctx.view().get(&ctx.key(name), Freshness::Any).await {
@@ -88,22 +62,14 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     let Some(entry) = found.entry else { return Ok(None) };
 
     let stored = entry.value().map_err(Status::internal)?.clone();
-    receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
+    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
 
     let revision = entry.mod_revision();
     let resource = &ctx.endpoint.resource;
     let readable =
         ctx.server.apis.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
-    let object = read_object(ctx, entry.key(), &readable, revision).await?;
+    let object = read_object(ctx, entry.key(), &readable, revision)?;
     Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true, is_served_as_stored: false }))
-}
-
-/// Reserves memory for the object that storage is about to send to a dry run, or to a create whose name is taken. Without
-/// that, hundreds of small requests could each fetch a megabyte, and delay all other calls to storage.
-pub(crate) fn reserve_before_storage(ctx: &WriteContext, name: &str) -> Result<(), Status> {
-    let cached = ctx.view().get_cached(&ctx.key(name)).entry;
-    let Some(Ok(stored)) = cached.as_ref().map(|entry| entry.value()) else { return Ok(()) };
-    receive::reserve_for_expected_object(&ctx.head, stored)
 }
 
 /// The object of this name from storage.
@@ -125,12 +91,12 @@ pub(crate) async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyVal
 /// Decodes a value of storage.
 pub(crate) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
     let stored = kv.bytes().map_err(Status::internal)?.clone();
-    receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
+    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
 
     let resource = &ctx.endpoint.resource;
     let readable =
         ctx.server.apis.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
-    let object = read_object(ctx, &kv.key, &readable, kv.mod_revision).await?;
+    let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;
     Ok(LiveObject {
         stored,
         object,
@@ -158,18 +124,9 @@ pub(crate) async fn refresh(
     })
 }
 
-async fn read_object(
-    ctx: &WriteContext,
-    key: &[u8],
-    bytes: &[u8],
-    revision: Revision,
-) -> Result<Value, Status> {
+fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
     let endpoint = &ctx.endpoint;
     let storage = ctx.storage()?;
-
-    // The request has reserved everything but the defaults.
-    let mut permit = WorkPermit::acquire().await;
-    permit.reserve(work_size::of_defaults(&endpoint.resource, bytes));
     form::from_stored_with_hidden_fields(
         &endpoint.resource,
         storage,
