@@ -1,7 +1,8 @@
 //! What operators and their tools do to data directories, on any number of members and while the members change.
 //!
 //! A seed founds a cluster of one to five members, and then has a few rounds. In each round, one mishap hits some of the
-//! members, its cause passes, and the operator follows the messages of the members. The judge looks only at the data:
+//! members, its cause passes, and the operator follows the messages of the members. A cluster that is left after the last
+//! round loses the logs of all members. The judge looks only at the data:
 //!
 //! - No linearizable read ever lacks an acknowledged write.
 //! - No member ID votes from two directories.
@@ -26,6 +27,8 @@ use std::collections::BTreeMap;
 
 /// Number of mishaps in a seed, unless one of them ends the cluster.
 const ROUNDS: usize = 2;
+/// Writes at this interval overlap, so that some entry is always on its way.
+const WRITE_INTERVAL: u64 = SECOND / 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mishap {
@@ -119,9 +122,30 @@ impl Mishaps {
             if cluster.map_err(|violation| format!("{mishap:?} with {size} members: {violation}"))?
                 == Cluster::Ended
             {
-                break;
+                return Ok(());
             }
             mishap = self.random().choose(&MISHAPS);
+        }
+        self.delete_logs_during_writes().map_err(|violation| format!("all logs were deleted: {violation}"))
+    }
+
+    /// No snapshot has the entries that are not applied yet. The processes have them, so no operator is needed.
+    fn delete_logs_during_writes(&mut self) -> Result<(), String> {
+        self.begin_round()?;
+        self.simulation().count("DeletedLogs");
+        self.write_without_pause(SECOND / 20)?;
+        for address in &self.members {
+            directories::delete(self.disk(*address), directories::Deletion::Log);
+        }
+        self.write_without_pause(SECOND)?;
+        self.observe(SECOND)?;
+        self.expect_recovery().map(drop)
+    }
+
+    fn write_without_pause(&mut self, time: u64) -> Result<(), String> {
+        for _ in 0..time / WRITE_INTERVAL {
+            self.script.begin_write();
+            self.observe(WRITE_INTERVAL)?;
         }
         Ok(())
     }
@@ -134,7 +158,7 @@ impl Mishaps {
         self.await_recovery()
     }
 
-    fn round(&mut self, mishap: Mishap) -> Round {
+    fn begin_round(&mut self) -> Result<(), String> {
         self.members = self.simulation().running();
         self.tolerated = (self.members.len() - 1) / 2;
         self.hidden.clear();
@@ -146,8 +170,11 @@ impl Mishaps {
                 host.flags = Flags::added(self.members.clone());
             }
         }
-        self.write_some()?;
+        self.write_some()
+    }
 
+    fn round(&mut self, mishap: Mishap) -> Round {
+        self.begin_round()?;
         self.simulation().net.note(format_args!("mishap: {mishap:?}"));
         self.simulation().count(format!("{mishap:?}"));
         match mishap {

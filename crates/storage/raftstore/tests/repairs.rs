@@ -28,13 +28,23 @@ struct Cluster {
     transport: InProcessTransport,
     disks: Vec<Disk>,
     nodes: Vec<Option<Node>>,
+    /// Whether the members keep their newest entries in memory.
+    caches_entries: bool,
 }
 
 impl Cluster {
     async fn start(size: usize) -> Cluster {
+        Cluster::start_with(size, true).await
+    }
+
+    async fn start_with(size: usize, caches_entries: bool) -> Cluster {
         let disks = (0..size).map(|_| Disk::default()).collect();
-        let mut cluster =
-            Cluster { transport: InProcessTransport::default(), disks, nodes: vec![None; size] };
+        let mut cluster = Cluster {
+            transport: InProcessTransport::default(),
+            disks,
+            nodes: vec![None; size],
+            caches_entries,
+        };
         for index in 0..size {
             cluster.restart(index).await.unwrap();
         }
@@ -50,6 +60,9 @@ impl Cluster {
         options.resource_limits.log.segment_bytes = 1 << 16;
         // So the log has the only copy of the last writes.
         options.resource_limits.store.write_after = std::time::Duration::from_secs(3600);
+        if !self.caches_entries {
+            options.resource_limits.log.cached_bytes = 0;
+        }
 
         let node = Node::start_at(Arc::new(self.disks[index].clone()), options, &self.transport).await?;
         self.transport.join(node.clone());
@@ -74,6 +87,12 @@ impl Cluster {
         eventually!(self.nodes.iter().position(is_leader)).await
     }
 
+    fn isolate(&self, index: usize) {
+        for other in (0..self.nodes.len()).filter(|other| *other != index) {
+            self.transport.cut(self.node(index).identity().member, self.node(other).identity().member);
+        }
+    }
+
     /// The newest segment of a member's log, and the offset of [`PRECIOUS`] in it.
     fn find_precious(&self, index: usize) -> (String, usize) {
         let log = &self.disks[index].log;
@@ -82,7 +101,7 @@ impl Cluster {
         (name, offset)
     }
 
-    /// Changes a bit of [`PRECIOUS`] in the log of a stopped member.
+    /// Changes a bit of [`PRECIOUS`] in the log of a member.
     fn damage(&self, index: usize) {
         let (name, offset) = self.find_precious(index);
         self.disks[index].log.flip(&name, offset);
@@ -233,11 +252,7 @@ async fn a_member_whose_log_is_deleted_keeps_the_entries_that_it_has_not_applied
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     cluster.node(leader).put(put("early", "1")).await.unwrap();
-    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
-        cluster
-            .transport
-            .cut(cluster.node(leader).identity().member, cluster.node(follower).identity().member);
-    }
+    cluster.isolate(leader);
     cluster.node(leader).put(put("precious", PRECIOUS)).await.unwrap_err();
 
     let (segment, _) = cluster.find_precious(leader);
@@ -252,6 +267,29 @@ async fn a_member_whose_log_is_deleted_keeps_the_entries_that_it_has_not_applied
 
     cluster.transport.heal();
     eventually!(cluster.node(leader).put(put("later", "1")).await.is_ok()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_can_not_save_the_entries_of_its_deleted_log_waits_for_a_majority() {
+    let cluster = Cluster::start_with(3, false).await;
+    let leader = cluster.leader().await;
+    let node = cluster.node(leader);
+    node.put(put("early", "1")).await.unwrap();
+    cluster.isolate(leader);
+    let (readable, damaged) =
+        tokio::join!(node.put(put("readable", "1")), node.put(put("precious", PRECIOUS)));
+    assert!(readable.is_err() && damaged.is_err());
+
+    let (segment, _) = cluster.find_precious(leader);
+    cluster.damage(leader);
+    cluster.disks[leader].log.delete(&segment);
+    tokio::select! {
+        error = failure(node) => panic!("the member has dropped its readable entries: {error}"),
+        _ = eventually!(node.recovery_status().filter(|status| status.contains("only copy"))) => {}
+    }
+
+    cluster.transport.heal();
+    failure(node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

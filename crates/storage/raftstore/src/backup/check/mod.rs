@@ -13,9 +13,9 @@ use super::{BackupError, Progress};
 use crate::log::{self, EndCondition, EntryId, FoundLog, OpenError, WITNESS_FILE, WitnessLocation};
 use crate::node::local_data_dir::LocalDataDir;
 use crate::node::member_file::MemberJson;
-use crate::node::recovery::State;
 use crate::node::recovery::open::{has_no_peers, known_loss};
 use crate::node::recovery::stamps::Stamps;
+use crate::node::recovery::{Loss, State};
 use crate::node::{DataDirError, Identity, MEMBER_FILE, MemberFile, restore_guard};
 use crate::raft;
 use crate::snapshots;
@@ -304,7 +304,8 @@ impl FoundState {
             if let Some(loss) = known_loss(log, &salvage, member)
                 && !member_file.is_accepted(&loss)?
             {
-                if log.is_empty() && applied.is_none() {
+                let missing = Loss { last: salvage.last, is_log_missing: log.is_empty(), ..Loss::default() };
+                if missing.is_total() {
                     let problem =
                         "it has none of its data; mount log/, snapshots/ and state/, or restore a backup";
                     return Ok(ExpectedStart::Fails(problem.to_owned()));

@@ -109,6 +109,13 @@ pub struct Loss {
     pub is_sole_member: bool,
 }
 
+impl Loss {
+    /// Whether the member has neither a log nor a state.
+    pub(crate) fn is_total(self) -> bool {
+        self.is_log_missing && self.last.index == 0
+    }
+}
+
 /// What the next start would find in the directory of a frozen member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Directory {
@@ -309,8 +316,7 @@ fn open_log(state: State, facts: &Facts, loss: Loss, survey: &Survey) -> (State,
     }
 
     if let Some(reason) = risk_of_loss(facts, loss, survey) {
-        let has_nothing = loss.is_log_missing && loss.last.index == 0;
-        if has_nothing && survey.of_cluster(facts).all(|report| report.last.index == 0) {
+        if loss.is_total() && survey.of_cluster(facts).all(|report| report.last.index == 0) {
             return (state, Action::Wait(Reason::NoData));
         }
         if !facts.is_loss_accepted {

@@ -184,12 +184,8 @@ impl Inner {
             Err(error) => return Err(io::Error::other(error)),
         }
 
-        if !is_log_intact && let Err(error) = self.save_unapplied_entries() {
-            // What this process can't read is not lost by its end.
-            if self.log_reader.damage().is_none() {
-                return Err(error);
-            }
-            tracing::warn!(%error, "can't save the last entries of the log; the next start asks the other members");
+        if !is_log_intact {
+            self.save_unapplied_entries()?;
         }
 
         let part = if is_log_intact { self.damage().0 } else { Part::Log };
