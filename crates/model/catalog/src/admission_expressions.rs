@@ -133,11 +133,12 @@ impl Compiler {
 
         let output_type = program.ty();
         let (is_expected, expected) = match purpose {
-            Purpose::Condition => (*output_type == Type::Bool, "bool"),
-            Purpose::Message => (*output_type == Type::String, "string"),
-            Purpose::AuditValue => {
-                (matches!(output_type, Type::String | Type::Null), "one of [string null_type]")
-            }
+            Purpose::Condition => (output_type.is_same(&Type::Bool), "bool"),
+            Purpose::Message => (output_type.is_same(&Type::String), "string"),
+            Purpose::AuditValue => (
+                output_type.is_same(&Type::String) || *output_type == Type::Null,
+                "one of [string null_type]",
+            ),
             Purpose::ApplyConfiguration => (*output_type == Type::opaque("Object"), "Object"),
             Purpose::JsonPatch => (*output_type == Type::list(Type::opaque("JSONPatch")), "list(JSONPatch)"),
         };
@@ -343,6 +344,14 @@ mod tests {
 
         let error = compiler.compile("variables.b", Purpose::Condition).unwrap_err();
         assert_eq!(error, "must evaluate to bool but got int");
+    }
+
+    #[test]
+    fn wrapper_counts_as_the_type_of_its_value() {
+        let compile = |expression| Compiler::new(false).compile(expression, Purpose::Condition).map(drop);
+        compile("google.protobuf.BoolValue{value: true}").unwrap();
+        compile("[[1], [google.protobuf.Int64Value{}]].size() == 2").unwrap();
+        compile("google.protobuf.Int64Value{}").unwrap_err();
     }
 
     #[test]

@@ -5,11 +5,10 @@
 
 use crate::eval::{Context, EvalError};
 use crate::types::{Fields, Type};
-use crate::value::{Key, Map, Timestamp, Val};
+use crate::value::{Key, Map, NANOS_PER_SECOND, Timestamp, Val};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const NANOS_PER_SECOND: i64 = 1_000_000_000;
 /// JSON has greater integers as strings, because a double would lose their last digits.
 const JSON_INTEGER_MAX: u64 = (1 << 53) - 1;
 

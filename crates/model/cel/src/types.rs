@@ -139,6 +139,20 @@ impl Type {
             Type::Nullable(inner) => inner.name(),
         }
     }
+
+    /// Whether the types are equal, if a wrapper such as `google.protobuf.BoolValue` counts as the type of its value.
+    ///
+    /// Upstream: types.Type.IsExactType
+    pub fn is_same(&self, other: &Type) -> bool {
+        match (self, other) {
+            (Type::Nullable(inner), other) | (other, Type::Nullable(inner)) => inner.is_same(other),
+            (Type::List(item), Type::List(other)) => item.is_same(other),
+            (Type::Map(key, value), Type::Map(other_key, other_value)) => {
+                key.is_same(other_key) && value.is_same(other_value)
+            }
+            _ => self == other,
+        }
+    }
 }
 
 /// In the form of errors: `map(string, list(int))`.

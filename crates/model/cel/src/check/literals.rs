@@ -164,7 +164,7 @@ fn check_same_type(
         let ty = if is_optional { ty.as_optional().unwrap_or(ty) } else { ty };
         match common {
             None => common = Some(ty),
-            Some(common) if common != ty => {
+            Some(common) if !common.is_same(ty) => {
                 report(id, format!("expected type '{common}' but found '{ty}'"));
                 if only_first {
                     return;

@@ -20,7 +20,7 @@ pub(crate) use float::{float_text, parse_float};
 pub use list::List;
 pub use map::{Key, Map};
 pub use time::Timestamp;
-pub(crate) use time::duration_text;
+pub(crate) use time::{NANOS_PER_SECOND, duration_text};
 
 use crate::eval::EvalError;
 use crate::types::Type;

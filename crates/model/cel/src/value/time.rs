@@ -9,7 +9,7 @@ use pintle_meta::time::Time;
 use std::cmp::Ordering;
 use std::fmt;
 
-const NANOS: i64 = 1_000_000_000;
+pub(crate) const NANOS_PER_SECOND: i64 = 1_000_000_000;
 /// First second of year 1, and last one of year 9999.
 const RANGE: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
 
@@ -59,15 +59,18 @@ impl Timestamp {
 
     /// The time this many nanoseconds later.
     pub(crate) fn add(self, nanos: i64) -> Option<Timestamp> {
-        let sum = i64::from(self.nanos) + nanos.rem_euclid(NANOS);
-        let seconds = self.seconds.checked_add(nanos.div_euclid(NANOS))?.checked_add(sum / NANOS)?;
-        Timestamp { seconds, nanos: (sum % NANOS) as u32, offset: self.offset }.in_range()
+        let sum = i64::from(self.nanos) + nanos.rem_euclid(NANOS_PER_SECOND);
+        let seconds = self
+            .seconds
+            .checked_add(nanos.div_euclid(NANOS_PER_SECOND))?
+            .checked_add(sum / NANOS_PER_SECOND)?;
+        Timestamp { seconds, nanos: (sum % NANOS_PER_SECOND) as u32, offset: self.offset }.in_range()
     }
 
     /// Nanoseconds from `earlier` until this time.
     pub(crate) fn since(self, earlier: Timestamp) -> Option<i64> {
         let seconds = self.seconds.checked_sub(earlier.seconds)?;
-        seconds.checked_mul(NANOS)?.checked_add(i64::from(self.nanos) - i64::from(earlier.nanos))
+        seconds.checked_mul(NANOS_PER_SECOND)?.checked_add(i64::from(self.nanos) - i64::from(earlier.nanos))
     }
 
     /// Date and time of day in UTC or in a time zone: a name such as `Europe/Berlin`, or an offset such as `+02:00`.
@@ -148,7 +151,7 @@ impl fmt::Display for Timestamp {
 /// Seconds with a fraction: `5400s`, `0.5s`.
 pub(crate) fn duration_text(nanos: i64) -> String {
     // Go adds whole seconds and the fraction as floats.
-    format!("{}s", (nanos / NANOS) as f64 + (nanos % NANOS) as f64 / 1e9)
+    format!("{}s", (nanos / NANOS_PER_SECOND) as f64 + (nanos % NANOS_PER_SECOND) as f64 / 1e9)
 }
 
 #[cfg(test)]
