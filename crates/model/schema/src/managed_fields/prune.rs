@@ -74,7 +74,7 @@ fn with_applied_nulls(
 ) -> Option<Value> {
     match (shape, value, config) {
         (_, Value::Map(_) | Value::List(_), Value::Null) => {
-            let accepts_null = custom.is_none_or(|custom| custom.nullable || !custom.default.is_null());
+            let accepts_null = !custom.is_some_and(|custom| custom.prunes_null());
             (value.is_empty() && accepts_null).then_some(Value::Null)
         }
         (_, Value::Map(members), Value::Map(applied)) => {

@@ -202,9 +202,8 @@ fn without_nulls(schema: Option<&Structural>, value: &Value) -> Option<Value> {
                 }
 
                 let schema = schema.member(key).map(|schema| &**schema);
-                let is_missing = |schema: &Structural| !schema.nullable && schema.default.is_null();
                 match value {
-                    Value::Null if schema.is_some_and(is_missing) => Edit::Remove,
+                    Value::Null if schema.is_some_and(Structural::prunes_null) => Edit::Remove,
                     _ => without_nulls(schema, value).into(),
                 }
             });

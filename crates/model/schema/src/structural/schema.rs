@@ -178,6 +178,11 @@ impl Structural {
         Structural { ty: Some(ty), ..Structural::default() }
     }
 
+    /// Whether a member with this schema is removed if it is `null`.
+    pub(crate) fn prunes_null(&self) -> bool {
+        !self.nullable && self.default.is_null()
+    }
+
     /// Schema of the property `name`.
     pub fn property(&self, name: &str) -> Option<&Arc<Structural>> {
         let name = name.as_bytes();
