@@ -1,5 +1,6 @@
 //! Flags of `pintle-load flood-bench`.
 
+use crate::args::value_name;
 use crate::control_plane::{Deployment, Program};
 use clap::{Args, ValueEnum};
 use std::fmt;
@@ -114,16 +115,12 @@ pub(super) enum Flood {
 
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_name(self, f)
+        f.pad(&value_name(self))
     }
 }
 
 impl fmt::Display for Flood {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_name(self, f)
+        f.pad(&value_name(self))
     }
-}
-
-fn write_name(value: &impl ValueEnum, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    f.pad(value.to_possible_value().expect("no variant is skipped").get_name())
 }

@@ -1,6 +1,7 @@
 //! The cells of the matrix, and the request of each.
 
 use super::shape::{NAME, Shape};
+use crate::args::value_name;
 use crate::expensive::TABLE;
 use clap::ValueEnum;
 use pintle_soak::Call;
@@ -113,10 +114,13 @@ impl Cell {
 
 impl fmt::Display for Cell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:7}{:14}{:14}{:7}", name(&self.verb), name(&self.format), name(&self.shape), self.clients)
+        write!(
+            f,
+            "{:7}{:14}{:14}{:7}",
+            value_name(&self.verb),
+            value_name(&self.format),
+            value_name(&self.shape),
+            self.clients
+        )
     }
-}
-
-fn name(value: &impl ValueEnum) -> String {
-    value.to_possible_value().expect("no variant is skipped").get_name().to_owned()
 }

@@ -137,7 +137,8 @@ fn parse_version(field: &FieldValue<'_>, errors: &mut ErrorList) -> Version {
 }
 
 /// Built-in strategy.
-const OLDEST_EMULATION_VERSION: &str = "OldestEmulationVersion";
+/// The strategy of coordinated leader election that an API server implements.
+pub const OLDEST_EMULATION_VERSION: &str = "OldestEmulationVersion";
 
 /// Built-in strategy, or one with a domain prefix.
 ///

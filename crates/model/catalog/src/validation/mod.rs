@@ -40,6 +40,7 @@ mod webhook;
 pub use addresses::is_endpoint_ip;
 pub use admissionregistration::{STATIC_SUFFIX, excluded_resources_named_by_rule, is_excluded_resource};
 pub use certificates::parse_certificate_request;
+pub use coordination::OLDEST_EMULATION_VERSION;
 pub(crate) use core::validate_service_cluster_ips_related_fields;
 pub(crate) use pod::uses_restart_rules;
 pub use resource::gates_of_stored_selectors;

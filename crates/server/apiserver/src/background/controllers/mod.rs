@@ -36,12 +36,16 @@ const CONTROLLER_MANAGER_LEASE: &str = "kube-controller-manager";
 
 /// Runs until the shutdown is announced.
 pub(super) async fn run(server: Arc<Server>) {
-    server.storage.cache.wait_ready().await;
-    // A leader without its keys would keep the work from servers that can do it.
-    server.storage.key_checks.wait_for(ClusterIndex::MAIN, KeyCheck::has_passed).await;
+    wait_until_able_to_lead(&server).await;
 
     let work = || server.storage.cache.restart_on_reload(|| run_without_controller_manager(&server));
     leader::lead(&server, LEASE, LeaseTimes::default(), work, std::future::pending()).await;
+}
+
+async fn wait_until_able_to_lead(server: &Server) {
+    server.storage.cache.wait_ready().await;
+    // A leader without its keys would keep the work from servers that can do it.
+    server.storage.key_checks.wait_for(ClusterIndex::MAIN, KeyCheck::has_passed).await;
 }
 
 /// Runs the controllers whenever there is no controller manager.

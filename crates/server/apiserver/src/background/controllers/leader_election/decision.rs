@@ -9,12 +9,10 @@
 //!
 //! Upstream: leaderelection.Controller.reconcileElectionStep
 
+use pintle_catalog::validation::OLDEST_EMULATION_VERSION;
 use pintle_meta::time::{MicroTime, Time};
 use pintle_meta::{Object, Value};
 use semver::{BuildMetadata, Version};
-
-/// The only strategy for which the API server chooses the holder. Any other strategy has its own controller.
-const OLDEST_EMULATION_VERSION: &str = "OldestEmulationVersion";
 
 // All times are in microseconds.
 const SECOND: i64 = 1_000_000;

@@ -10,11 +10,10 @@ use super::queue::{Queue, Synced};
 use crate::background::leader::{self, Observation};
 use decision::{Candidate, HolderChange, Lease, Step, decide};
 use parking_lot::Mutex;
-use pintle_handlers::{KeyCheck, Server, loopback};
+use pintle_handlers::{Server, loopback};
 use pintle_meta::time::MicroTime;
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_sources::micro_time;
-use pintle_storage::ClusterIndex;
 use pintle_watchcache::{Freshness, WatchEvent};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,9 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until the shutdown is announced.
 pub(in crate::background) async fn run(server: Arc<Server>) {
-    server.storage.cache.wait_ready().await;
-    // A leader without its keys would keep the work from servers that can do it.
-    server.storage.key_checks.wait_for(ClusterIndex::MAIN, KeyCheck::has_passed).await;
+    super::wait_until_able_to_lead(&server).await;
 
     let Some(candidates) = Lister::find(&server, GROUP, "leasecandidates") else {
         tracing::warn!(
