@@ -1,4 +1,4 @@
-//! Memory budgets of all ring buffers, of all encoded events, and of all checkpoints. While a budget lasts, every
+//! Memory budgets of all ring buffers, encoded events, horizons and checkpoints. While a budget lasts, every
 //! resource keeps all of its own. When it is exceeded, the resource that uses the most is trimmed first, so that a busy
 //! resource does not take the history of a quiet one.
 //!
@@ -22,6 +22,9 @@ const STEP_BYTES_MAX: usize = 512 << 10;
 
 /// Budget of the encoded events of all resources, in bytes.
 const ENCODED_BYTES: usize = 8 << 20;
+
+/// Budget of the horizons of all resources, in bytes. Those of one resource take at most 1 MiB.
+const HORIZON_BYTES: usize = 16 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Budget {
@@ -103,6 +106,12 @@ impl Budget {
         if self.usage.ring.get() > ring_limit {
             self.shrink_to_limit(ring_limit, ResourceCache::ring_bytes, |resource, bytes| {
                 resource.shrink_ring(bytes, Duration::ZERO);
+            });
+        }
+
+        if self.usage.horizons.get() > HORIZON_BYTES {
+            self.shrink_to_limit(HORIZON_BYTES, ResourceCache::horizon_bytes, |resource, _| {
+                resource.shrink_horizons()
             });
         }
 

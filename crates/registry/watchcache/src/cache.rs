@@ -311,7 +311,8 @@ impl WatchCache {
 
         self.budget.each(|resource| {
             resource.read(|state| {
-                let history_bytes = state.ring.change_bytes() + state.ring.encoded_bytes();
+                let history_bytes =
+                    state.ring.change_bytes() + state.ring.encoded_bytes() + state.ring.horizons().bytes();
                 objects += CacheSize { entries: state.map.len(), bytes: state.map.bytes() };
                 history += CacheSize { entries: state.ring.len(), bytes: history_bytes };
                 checkpoints +=

@@ -16,6 +16,8 @@ use std::collections::HashMap;
 const VALUES_MAX: usize = 1750;
 /// The same for indexed fields, whose table must have room for the nodes of a large cluster.
 const FIELD_VALUES_MAX: usize = 7000;
+/// Memory of a hash table for each value of its capacity.
+const VALUE_BYTES: usize = 29;
 /// The bits of a hash that select the bucket in which a forgotten value leaves its horizon.
 const BUCKET_MASK: u64 = 0xff;
 
@@ -98,6 +100,20 @@ impl Horizons {
         }
     }
 
+    /// Approximate memory of the remembered values.
+    pub(crate) fn bytes(&self) -> usize {
+        let slots: usize =
+            self.tables.iter().map(|table| table.newer.capacity() + table.older.capacity()).sum();
+        slots * VALUE_BYTES
+    }
+
+    /// Forgets the older generation of each table. After two calls, [`bytes`](Self::bytes) is 0.
+    pub(crate) fn forget_older(&mut self) {
+        for table in &mut self.tables {
+            table.forget_older();
+        }
+    }
+
     /// Horizon of the objects of a group.
     pub(crate) fn get(&self, key: GroupKey) -> Horizon {
         let table = &self.tables[key.index as usize];
@@ -177,9 +193,14 @@ mod tests {
 
         let table = &horizons.tables[Index::Name as usize];
         assert!(table.newer.len() + table.older.len() <= 2 * VALUES_MAX);
-        for number in names {
-            assert!(horizons.get(name(number)).floor >= Revision::new(number));
+        assert!(horizons.bytes() >= 2 * VALUES_MAX * size_of::<(u64, Horizon)>());
+        for _ in 0..3 {
+            for number in names.clone() {
+                assert!(horizons.get(name(number)).floor >= Revision::new(number));
+            }
+            horizons.forget_older();
         }
+        assert_eq!(horizons.bytes(), 0);
         assert_eq!(horizons.get(GroupKey::namespace(b"quiet")), Horizon::default());
     }
 }

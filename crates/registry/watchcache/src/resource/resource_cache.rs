@@ -130,7 +130,7 @@ impl ResourceCache {
             let mut state = self.state.write();
             let result = update(&mut state, &mut woken);
             // Under the lock, because the updates of one resource's usage must not overlap.
-            self.set_usage(state.ring.change_bytes(), state.ring.encoded_bytes(), state.checkpoints.bytes());
+            self.set_usage(&state.ring, state.checkpoints.bytes());
             result
         };
 
@@ -195,6 +195,15 @@ impl ResourceCache {
         self.update(|state, _| state.ring.shrink_encoded(bytes));
     }
 
+    pub(crate) fn horizon_bytes(&self) -> usize {
+        self.usage.horizons.get()
+    }
+
+    /// Forgets the older values of dropped changes. Watches that select by them may then expire.
+    pub(crate) fn shrink_horizons(&self) {
+        self.update(|state, _| state.ring.shrink_horizons());
+    }
+
     /// Drops the oldest checkpoints until about `bytes` are freed.
     pub(crate) fn shrink_checkpoints(&self, bytes: usize) {
         self.update(|state, _| state.checkpoints.shrink(bytes));
@@ -212,9 +221,10 @@ impl ResourceCache {
         self.usage.checkpoints.get()
     }
 
-    fn set_usage(&self, ring_bytes: usize, encoded_bytes: usize, checkpoint_bytes: usize) {
-        self.usage.ring.set(ring_bytes, &self.total_usage.ring);
-        self.usage.encoded.set(encoded_bytes, &self.total_usage.encoded);
+    fn set_usage(&self, ring: &Ring, checkpoint_bytes: usize) {
+        self.usage.ring.set(ring.change_bytes(), &self.total_usage.ring);
+        self.usage.encoded.set(ring.encoded_bytes(), &self.total_usage.encoded);
+        self.usage.horizons.set(ring.horizons().bytes(), &self.total_usage.horizons);
         self.usage.checkpoints.set(checkpoint_bytes, &self.total_usage.checkpoints);
     }
 
@@ -262,7 +272,8 @@ impl ResourceCache {
 
 impl Drop for ResourceCache {
     fn drop(&mut self) {
-        self.set_usage(0, 0, 0);
+        let empty = Ring::new(false);
+        self.set_usage(&empty, 0);
     }
 }
 
@@ -363,12 +374,12 @@ impl RangeCounts {
     }
 }
 
-/// Bytes that count against the memory budget. They are those of ring buffers, encoded events and checkpoints, of one
-/// resource or of all.
+/// Bytes that count against the memory budgets, of one resource or of all.
 #[derive(Debug, Default)]
 pub(crate) struct Usage {
     pub(crate) ring: ByteCount,
     pub(crate) encoded: ByteCount,
+    pub(crate) horizons: ByteCount,
     pub(crate) checkpoints: ByteCount,
 }
 

@@ -236,6 +236,10 @@ impl Ring {
         &self.horizons
     }
 
+    pub(super) fn shrink_horizons(&mut self) {
+        self.horizons.forget_older();
+    }
+
     /// Changes after `low` up to `high`, newest first.
     pub(crate) fn newest_first(
         &self,
@@ -280,7 +284,7 @@ impl Ring {
 const LARGE_BYTES: usize = 16 << 10;
 
 /// Large encoded events that responses may still hold. A stalled client keeps its event long after the ring buffer
-/// has dropped it, and is not charged for a shared one. So later watchers must get the same bytes, not a copy each.
+/// has dropped it. So later watchers must get the same bytes, not a copy each.
 ///
 /// The large events of one resource, by the numbers of their changes. It keeps none of them alive.
 #[derive(Debug, Default)]

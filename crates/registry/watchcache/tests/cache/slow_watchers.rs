@@ -304,3 +304,22 @@ async fn ended_watch_has_no_later_changes() {
     churn(&fixture, 1000).await;
     assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Stopped)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn values_of_dropped_changes_are_counted_and_bounded_for_all_resources() {
+    let fixture = fixture_with_small_ring().await;
+    let labels: serde_json::Map<_, _> = (0..1700).map(|label| (format!("l{label}"), "".into())).collect();
+    let object = serde_json::json!({"metadata": {"labels": labels}}).to_string();
+
+    // Each resource would remember 100 KB.
+    for resource in 0..200 {
+        let view = fixture.cache.resource(&format!("things{resource}"));
+        let key = format!("/registry/things{resource}/ns/one");
+        fixture.put(&key, &object).await;
+        fixture.delete(&key).await;
+        settle(&view).await;
+    }
+
+    let [_, (_, history), _] = fixture.cache.sizes();
+    assert!((15 << 20..17 << 20).contains(&history.bytes), "{}", history.bytes);
+}
