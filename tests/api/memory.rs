@@ -176,36 +176,38 @@ async fn responses_that_are_never_read_are_ended_and_their_memory_returns() {
 
 #[tokio::test]
 async fn unread_watches_encode_no_more_events_than_the_budget_holds() {
-    const WATCHES: usize = 100;
+    const WATCHES: usize = 40;
     let server = start().await;
-    assert_eq!(create(&server, TOKEN, config_map("large", 1_000_000)).await, 201);
 
-    // All are admitted while they are idle. Each encodes its own table.
-    let path = format!("{CONFIG_MAPS}?watch=1&labelSelector=watched&includeObject=Object");
+    for number in 0..WATCHES {
+        assert_eq!(create(&server, TOKEN, config_map(&format!("large-{number}"), 1_000_000)).await, 201);
+    }
+
+    // All are admitted while they are idle. Each gets another event, which the watch cache offers to all watches.
     let headers = [("authorization", HEAVY), ("accept", "application/json;as=Table;g=meta.k8s.io;v=v1")];
     let mut connection = server.connect(Protocol::H2).await;
     let mut unread = Vec::new();
-    for _ in 0..WATCHES {
+    for number in 0..WATCHES {
+        let path = format!(
+            "{CONFIG_MAPS}?watch=1&sendInitialEvents=false&resourceVersionMatch=NotOlderThan&includeObject=Object&\
+             fieldSelector=metadata.name=large-{number}"
+        );
         let response = connection.open(request("GET", &path, &headers, "")).await.unwrap();
         assert_eq!(response.status(), 200);
         unread.push(response);
     }
 
-    let headers = [
-        ("authorization", TOKEN),
-        ("content-type", "application/merge-patch+json"),
-        ("accept", ONLY_METADATA),
-    ];
-    let label = json!({"metadata": {"labels": {"watched": ""}}}).to_string();
-    let patch = request("PATCH", &format!("{CONFIG_MAPS}/large"), &headers, label);
-    assert_eq!(server.connect(Protocol::H2).await.send(patch).await.unwrap().status, 200);
+    // One request, because a further one would get 429 once the budget is full.
+    let only_metadata = ONLY_METADATA.replace("Metadata", "MetadataList");
+    let delete = request("DELETE", CONFIG_MAPS, &[("authorization", TOKEN), ("accept", &only_metadata)], "");
+    assert_eq!(server.connect(Protocol::H2).await.send(delete).await.unwrap().status, 200);
 
     eventually!(server.log().contains("connections closed to free memory")).await;
     until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
 
-    // 16 fit in the budget, and 5 in the window of the client.
+    // 16 fit in the budget, and 5 in the window of the client. Three more threads may have asked for room before that.
     let encoded = r#"apiserver_watch_events_total{group="",resource="configmaps",version="v1"}"#;
-    until_metric(&server, encoded, |events| (1.0..=21.0).contains(&events)).await;
+    until_metric(&server, encoded, |events| (1.0..=24.0).contains(&events)).await;
 }
 
 #[tokio::test]

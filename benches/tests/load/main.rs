@@ -205,13 +205,14 @@ fn is_page(path: &Path) -> bool {
 }
 
 #[tokio::test]
-async fn matrix_passes_a_shared_event_and_fails_beyond_a_limit() {
+async fn matrix_passes_a_sample_and_fails_beyond_a_limit() {
     for (flags, code, verdict) in [
         (
             "--verbs=event --formats=metadata,table --shapes=many-values --clients=50",
             0,
             "all 2 cells have passed",
         ),
+        ("--sample=6 --seed=1 --clients=200 --seconds=1", 0, "all 6 cells have passed"),
         ("--verbs=get --formats=json --shapes=rules --clients=1 --threads=1", 1, "FAILED: threads"),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));

@@ -9,6 +9,7 @@ pub mod accounts;
 pub mod cpu;
 pub mod heartbeats;
 pub mod memory;
+mod operation;
 pub mod priority;
 pub mod slowest_webhook;
 

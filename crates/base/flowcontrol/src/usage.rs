@@ -4,6 +4,7 @@
 //! handler, and mark its waits through this.
 
 use crate::Flow;
+use crate::operation::Operation;
 use crate::priority::Ticket;
 use parking_lot::Mutex;
 use std::future::poll_fn;
@@ -19,6 +20,8 @@ use tokio::time::Instant;
 pub struct RequestUsage {
     /// Set by the stage of flow control. Requests that end before it have no flow.
     pub flow: OnceLock<Arc<Flow>>,
+    /// Set together with the flow.
+    pub(crate) operation: OnceLock<Operation>,
     /// Set if flow control rejects the request.
     pub rejection: OnceLock<Rejection>,
     /// Set if the request is a heartbeat that has waited for the end of its round.

@@ -13,6 +13,7 @@ mod placements;
 mod served;
 mod storage_errors;
 mod synced_revision;
+pub mod work_size;
 
 pub use aggregation::{
     API_REGISTRATION_GROUP, Aggregation, ApiServices, Availability, CUSTOM_PRIORITY, Extension,
@@ -29,5 +30,5 @@ pub use placements::Placements;
 pub use served::{
     CustomGroups, Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion,
 };
-pub use storage_errors::{cache_status, storage_status, stored_status, undecodable_status};
+pub use storage_errors::{cache_status, no_memory_status, storage_status, stored_status, undecodable_status};
 pub use synced_revision::SyncedRevision;

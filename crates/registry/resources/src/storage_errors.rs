@@ -1,5 +1,6 @@
-//! Conversion of errors of storage, the watch cache and stored objects to [`Status`].
+//! Conversion of errors of storage, the watch cache, the memory budget and stored objects to [`Status`].
 
+use pintle_flowcontrol::memory::NoMemory;
 use pintle_meta::Status;
 use pintle_schema::form::StoredError;
 use pintle_watchcache::Error as CacheError;
@@ -21,6 +22,11 @@ pub fn cache_status(error: CacheError) -> Status {
         CacheError::Conversion(reason) => Status::unclassified(reason.to_string()),
         undecryptable @ CacheError::Undecryptable { .. } => Status::internal(undecryptable.to_string()),
     }
+}
+
+/// 429, after which a client sends its request again.
+pub fn no_memory_status(_: NoMemory) -> Status {
+    Status::too_many_requests("Too many requests, please try again later.", 1)
 }
 
 /// Status for a storage error.

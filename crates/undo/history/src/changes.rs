@@ -2,7 +2,7 @@
 
 use crate::describe::{Detail, describe};
 use crate::objects::{Location, NAMESPACES, not_stored};
-use crate::request::{HistoryRequest, PAGE_BYTES};
+use crate::request::{HistoryRequest, PAGE_BYTES, Room};
 use crate::source::{Ambiguity, Source};
 use crate::viewer::{Listed, NO_SECRETS};
 use bytes::Bytes;
@@ -223,6 +223,7 @@ impl Page {
 
         let mut page = Page { records: Vec::new(), end: last.max(after) };
         let mut bytes = 0;
+        let mut room = Room::of(request);
         let mut keep = |record: Record| {
             let is_full = page.records.len() >= PAGE_CHANGES || bytes >= Page::bytes_max(request);
             if let Some(newest) =
@@ -235,6 +236,7 @@ impl Page {
             // A name that is not UTF-8 is no object here, although its directory is wanted.
             if request.objects.locate(&record.key).is_some() {
                 bytes += record.size();
+                room.grow_to(bytes)?;
                 page.records.push(record.detached());
             }
             ControlFlow::Continue(())
@@ -244,6 +246,7 @@ impl Page {
         if let ScanEnd::Paused(revision) = source.changes(selection, after, last, &mut keep).await? {
             page.end = revision;
         }
+        room.finish()?;
         Ok(page)
     }
 
@@ -265,13 +268,15 @@ impl Page {
             let keys = self.records.iter().filter(needs_earlier).map(|record| record.key.clone()).collect();
             let mut versions = BTreeMap::new();
             let mut bytes = 0;
+            let mut room = Room::of(request);
             let mut keep = |record: Record| {
                 bytes += record.size();
-                if bytes <= bytes_max {
+                if bytes <= bytes_max && room.grow_to(bytes).is_continue() {
                     versions.insert(record.key.clone(), record.detached());
                 }
             };
             source.values(&keys, start, &mut keep).await?;
+            room.finish()?;
 
             if bytes <= bytes_max || !self.shorten(bytes.div_ceil(bytes_max)) {
                 return Ok(versions);

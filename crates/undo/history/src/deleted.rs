@@ -3,7 +3,7 @@
 
 use crate::changes::VERSIONS_MAX;
 use crate::objects::{Location, NAMESPACES, not_stored};
-use crate::request::{HistoryRequest, PAGE_BYTES};
+use crate::request::{HistoryRequest, PAGE_BYTES, Room};
 use crate::source::{Ambiguity, Source};
 use crate::viewer::{Listed, NO_SECRETS};
 use bytes::Bytes;
@@ -239,7 +239,9 @@ async fn add_contents(
         _ => request.objects.is_in(key, namespace),
     };
     let mut page = Page::default();
+    let mut room = Room::of(request);
     let mut keep = |record: Record| {
+        room.grow_to(page.bytes)?;
         let is_wanted =
             is_content(&record.key) && record.key != root_key && &record.key[..] >= start.as_bytes();
         if is_wanted { page.add(&record) } else { ControlFlow::Continue(()) }
@@ -247,6 +249,7 @@ async fn add_contents(
     let no_keys = BTreeSet::new();
     let selection = Selection::Directories(&is_content, &no_keys);
     source.state(selection, &prefixes, start.as_bytes(), report.revision, &mut keep).await?;
+    room.finish()?;
     request.reserve(page.records.values())?;
 
     let revision = report.revision;

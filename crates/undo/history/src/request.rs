@@ -22,6 +22,7 @@ use pintle_reports::history::When;
 use pintle_resources::ResourceEndpoint;
 use pintle_storage::ClusterIndex;
 use serde::Serialize;
+use std::ops::ControlFlow;
 
 /// Size of stored values at which a page is full, in bytes.
 pub(crate) const PAGE_BYTES: usize = 16 << 20;
@@ -162,4 +163,29 @@ impl HistoryRequest<'_> {
 
 fn json(report: &impl Serialize) -> Result<Vec<u8>, Status> {
     serde_json::to_vec(report).map_err(|error| Status::internal(error.to_string()))
+}
+
+/// Reserves the memory of a page while a scan fills it. A scan can only be stopped, so the error waits here.
+pub(crate) struct Room<'a> {
+    host: &'a dyn Host,
+    reserved: Result<(), Status>,
+}
+
+impl<'a> Room<'a> {
+    pub(crate) fn of(request: &HistoryRequest<'a>) -> Room<'a> {
+        Room { host: request.host, reserved: Ok(()) }
+    }
+
+    /// Breaks once there has been no room.
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> ControlFlow<()> {
+        if self.reserved.is_ok() {
+            self.reserved = self.host.reserve(bytes);
+        }
+        if self.reserved.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    }
+
+    /// Fails if the page is incomplete for lack of memory.
+    pub(crate) fn finish(self) -> Result<(), Status> {
+        self.reserved
+    }
 }

@@ -39,9 +39,12 @@ async fn start_without_webhook(versions: &[Json]) -> Cluster {
 /// Starts a healthy webhook, and a server with the resource `tabs`: `spec.a` of v1, in which objects are stored, is
 /// `spec.b` in v2.
 async fn start_with_webhook() -> (Cluster, WebhookServer) {
+    add_webhook(Cluster::start().await).await
+}
+
+async fn add_webhook(mut cluster: Cluster) -> (Cluster, WebhookServer) {
     let directory = Directory::new();
     let webhook = WebhookServer::start_with_tls(Planned::Computed(converted), directory.path()).await;
-    let mut cluster = Cluster::start().await;
 
     let versions = [("v1", "a"), ("v2", "b")].map(|(name, field)| {
         with(version(name, field), &json!({"selectableFields": [{"jsonPath": format!(".spec.{field}")}]}))
@@ -199,6 +202,44 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
     cluster.ok("DELETE", &format!("{CRDS}/tabs.example.com"), "").await;
     cluster.server.until(&format!("{CRDS}/tabs.example.com"), 404).await;
     cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn objects_that_wait_for_a_webhook_count_against_the_memory_budget() {
+    // The budget has its minimum size of 16 MiB, and each get needs 6 MB.
+    let (mut cluster, webhook) = add_webhook(Cluster::in_memory(&["--memory-limit-bytes=1"]).await).await;
+    cluster.ok("POST", V1, &tab("v1", "one", &json!({"a": "x".repeat(1_000_000)}))).await;
+    webhook.plan(&[Planned::Never]);
+
+    let get = async || {
+        let mut connection = cluster.server.connect(Protocol::H2).await;
+        connection.get(&format!("{V2}/one"), &[("authorization", TOKEN)]).await.status
+    };
+    let (first_status, _, _) = futures_util::future::select_all((0..4).map(|_| Box::pin(get()))).await;
+    assert_eq!(first_status, 429);
+}
+
+#[tokio::test]
+async fn defaults_of_writes_that_wait_for_a_webhook_count_against_the_memory_budget() {
+    let (mut cluster, webhook) = add_webhook(Cluster::in_memory(&["--memory-limit-bytes=1"]).await).await;
+    for name in 0..12 {
+        cluster.ok("POST", V1, &tab("v1", &name.to_string(), "{}")).await;
+    }
+
+    let mut versions = [version("v1", "a"), version("v2", "b")];
+    let spec = &mut versions[0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    spec["properties"]["c"]["default"] = "x".repeat(500_000).into();
+    let crd = crd_with_versions("tabs", "Namespaced", "Tab", &versions);
+    cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), &crd).await;
+    webhook.plan(&[Planned::Never]);
+
+    let patch = async |name: usize| {
+        let mut connection = cluster.server.connect(Protocol::H2).await;
+        connection.send_as_admin("PATCH", &format!("{V2}/{name}"), "{}").await.status
+    };
+    let patches = (0..12).map(|name| Box::pin(patch(name)));
+    let (first_status, _, _) = futures_util::future::select_all(patches).await;
+    assert_eq!(first_status, 429);
 }
 
 #[tokio::test]

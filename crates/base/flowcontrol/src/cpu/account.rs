@@ -78,6 +78,11 @@ impl CpuAccount {
         self.0.poll_cost.store(peak, Relaxed);
     }
 
+    /// Whether `other` is this account, or a clone of it.
+    pub(super) fn is_same(&self, other: &CpuAccount) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
     pub(super) fn queue_key(&self) -> u64 {
         self.0.queue_key.load(Relaxed)
     }

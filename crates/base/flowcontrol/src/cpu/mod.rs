@@ -1,7 +1,7 @@
 //! Fair sharing of CPU time between flows. docs/operations/flow-control.md describes the behaviour.
 //!
 //! The handlers of requests run on [`RequestThreads`]. The [`CpuScheduler`] shares the workers of tokio, which run what
-//! remains: TLS handshakes, authentication, the plainest reads, and response bodies.
+//! remains: TLS handshakes, authentication, and the reads and response bodies that only copy stored bytes.
 //!
 //! ```text
 //! poll > server has room, or flow has had little? -- yes ----------------------> run a slice > charge
@@ -13,8 +13,8 @@
 //! A handler may compute for as long as it needs, and announces nothing. It is cheaper and fairer if it cooperates:
 //!
 //! - A loop over many objects calls [`check_slice`], then tokio's `consume_budget().await`, for each. A response
-//!   body must do that, because it runs on a worker. A single step there that a client can make long needs
-//!   [`run_long_step`].
+//!   body must do that, because it runs on a worker.
+//! - A read or a body takes a [`WorkPermit`] before it decodes an object. That moves it to the request threads.
 //! - A write awaits [`yield_to_cohort`] between its stages.
 //! - Work for another thread goes through [`spawn_blocking`], so that the request pays for it.
 //!
@@ -34,8 +34,8 @@ pub use account::CpuAccount;
 pub use body::BodyCpu;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
-pub use slice::{check_slice, count_sent, run_long_step, spawn_blocking, yield_to_cohort, yield_while_busy};
-pub use threads::RequestThreads;
+pub use slice::{check_slice, count_sent, spawn_blocking, yield_to_cohort, yield_while_busy};
+pub use threads::{NeedsThread, RequestThreads, ThreadsOfRequest, WorkPermit};
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ use std::time::Duration;
 /// time that it gets data from a socket or from storage.
 const SLICE: Duration = Duration::from_micros(500);
 
-/// Time from which a poll is long: if other requests wait, another thread takes the place of the one that runs it.
+/// Time from which a poll is long: if other requests wait, a spare thread takes the place of the one that runs it.
 const LONG_POLL: Duration = Duration::from_millis(5);
 
 fn nanos(time: Duration) -> u64 {

@@ -151,7 +151,7 @@ impl CpuScheduler {
             yield_now().await;
 
             let (batch, is_last) = self.update(|state| {
-                let batch = state.queue.next_batch(SLICE);
+                let batch = state.queue.next_batch(SLICE, |_, _| true);
                 let is_last = state.queue.len() == 0;
                 // Under the same lock, so that the next waiter does not count on a dispatcher that is ending.
                 if is_last {

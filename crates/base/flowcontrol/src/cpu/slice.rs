@@ -6,7 +6,6 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinError;
 use tokio::task::coop::{has_budget_remaining, poll_proceed};
 use tokio::time::Instant;
@@ -194,14 +193,6 @@ pub async fn spawn_blocking<T: Send + 'static>(
 
     update(|slice| slice.blocking_time += cost);
     Ok(result)
-}
-
-/// Runs a step whose work nothing limits. On a worker, another thread takes over its sockets and tasks meanwhile, which
-/// costs some microseconds. On a request thread, this costs nothing.
-pub fn run_long_step<T>(step: impl FnOnce() -> T) -> T {
-    let has_workers =
-        Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
-    if has_workers { tokio::task::block_in_place(step) } else { step() }
 }
 
 /// Wall time from which a measurement is corrected.

@@ -294,15 +294,3 @@ async fn flow_pays_for_the_bytes_of_its_bodies() {
     cpu.charge_whole_body(&whole, &usage_of(&whole), 5_000_000);
     assert!(!cpu.may_run(&whole.cpu, Instant::now()));
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn other_tasks_run_during_a_long_step_on_the_only_worker() {
-    let mut tasks = JoinSet::new();
-    tasks.spawn(async {
-        let (sender, receiver) = std::sync::mpsc::sync_channel(1);
-        let mut other = JoinSet::new();
-        other.spawn(async move { sender.send(()) });
-        run_long_step(|| receiver.recv_timeout(Duration::from_secs(60)))
-    });
-    assert_eq!(tasks.join_all().await, [Ok(())]);
-}

@@ -4,6 +4,7 @@
 //! So the heaviest flow is always rejected first, and no request has to look at the other flows.
 
 use super::connection::Connections;
+use super::shared::SharedData;
 use crate::Flow;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -31,6 +32,8 @@ pub struct MemoryBudget {
     pub(super) used_of_margin: AtomicUsize,
     /// Part of the charges that waits for clients without a reservation.
     pub(super) unsent: AtomicUsize,
+    /// Its lock is taken before that of a request.
+    pub(super) shared: SharedData,
     /// Whether a response had to wait for room since the monitor last looked.
     pub(super) has_waiting: AtomicBool,
     /// Largest charge of a flow that was rejected although it held little, since the monitor last looked.
@@ -79,6 +82,7 @@ impl Default for MemoryBudget {
             used: AtomicUsize::new(0),
             used_of_margin: AtomicUsize::new(0),
             unsent: AtomicUsize::new(0),
+            shared: SharedData::default(),
             has_waiting: AtomicBool::new(false),
             shortfall: AtomicUsize::new(0),
             has_demand: AtomicBool::new(false),
@@ -103,7 +107,11 @@ impl MemoryBudget {
 
     /// Whether more than three quarters of the budget are in use.
     pub fn is_tight(&self) -> bool {
-        self.used() > self.capacity() / 4 * 3
+        self.used() > self.tight_from()
+    }
+
+    pub(super) fn tight_from(&self) -> usize {
+        self.capacity() / 4 * 3
     }
 
     pub(super) fn margin(&self) -> usize {

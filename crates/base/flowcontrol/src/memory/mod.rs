@@ -20,11 +20,14 @@ mod budget;
 mod connection;
 mod monitor;
 mod request;
+mod shared;
 mod system;
 #[cfg(test)]
 mod tests;
+mod work;
 
 pub use budget::{MemoryAccount, MemoryBudget, NoMemory};
 pub use connection::{Buffers, ConnectionMemory, OpenConnection};
 pub use monitor::MemoryMonitor;
 pub use request::{HandlerTask, Part, RequestMemory};
+pub(crate) use work::WorkMemory;

@@ -1,6 +1,6 @@
 //! Memory of one request, from its headers until the last byte of its response has left the process.
 
-use super::budget::{Charge, LIGHT_SHARE, NoMemory, OtherCharges, replace};
+use super::budget::{Charge, LIGHT_SHARE, MemoryBudget, NoMemory, OtherCharges, replace};
 use super::connection::ConnectionMemory;
 use crate::{Flow, Rejection, RequestUsage};
 use bytes::Bytes;
@@ -162,7 +162,7 @@ impl RequestMemory {
     /// Asks whether a response without a reservation, such as a watch, may produce its next piece. If not, it
     /// has to ask again later: unsent data is either read by then, or the monitor closes its connections.
     pub fn may_produce(&self) -> bool {
-        let budget = &self.connection.budget;
+        let budget = self.budget();
         let unsent = budget.unsent.load(Relaxed);
         if unsent <= budget.unsent_allowance() {
             return true;
@@ -209,13 +209,21 @@ impl RequestMemory {
     /// an event for many watchers, takes no memory of this request.
     pub fn unsent(self: &Arc<Self>, data: Bytes, is_shared: bool) -> Bytes {
         let charged = if is_shared { PIECE_BYTES } else { PIECE_BYTES + data.len() };
-        self.change(|needs| needs.unsent += charged);
+        self.replace_unsent(0, charged);
         let generation = self.connection.activity.queued(data.len());
         Bytes::from_owner(UnsentPiece { data, request: Arc::clone(self), charged, generation })
     }
 
+    pub(super) fn budget(&self) -> &MemoryBudget {
+        &self.connection.budget
+    }
+
+    pub(super) fn replace_unsent(&self, old: usize, new: usize) {
+        self.change(|needs| needs.unsent = needs.unsent - old + new);
+    }
+
     fn change(&self, change: impl FnOnce(&mut Needs)) {
-        let budget = &self.connection.budget;
+        let budget = self.budget();
         let mut state = self.state.lock();
 
         let unreserved = state.needs.unreserved();
@@ -234,7 +242,7 @@ impl RequestMemory {
         part: Part,
         bytes: usize,
     ) -> Result<(), NoMemory> {
-        let budget = &self.connection.budget;
+        let budget = self.budget();
         // A copy, because a rejection must change nothing.
         let mut needs = state.needs;
         *needs.part(part) = bytes;
@@ -291,6 +299,6 @@ impl AsRef<[u8]> for UnsentPiece {
 impl Drop for UnsentPiece {
     fn drop(&mut self) {
         self.request.connection.activity.sent(self.data.len(), self.generation);
-        self.request.change(|needs| needs.unsent -= self.charged);
+        self.request.replace_unsent(self.charged, 0);
     }
 }

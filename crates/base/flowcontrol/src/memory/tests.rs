@@ -70,6 +70,22 @@ fn body_stays_charged_until_the_handler_and_its_task_have_ended() {
 }
 
 #[test]
+fn shared_event_counts_once_against_the_response_that_holds_it_longest() {
+    let budget = budget();
+    let [fast, slow] = ["fast", "slow"].map(flow);
+    let clients = [&fast, &slow, &slow].map(|flow| Client::admitted(&budget, flow, 0).unwrap());
+    let held_mib = || [fast.memory.held(), slow.memory.held(), budget.used()].map(|bytes| bytes / MIB);
+
+    let event = Bytes::from(vec![0; 2 * MIB]);
+    let [first, second, third] = clients.each_ref().map(|client| client.request.unsent_event(event.clone()));
+    assert_eq!(held_mib(), [2, 0, 2]);
+    drop((first, third));
+    assert_eq!(held_mib(), [0, 2, 2]);
+    drop(second);
+    assert_eq!(held_mib(), [0, 0, 0]);
+}
+
+#[test]
 fn one_flow_gets_eight_ninths_and_others_go_on() {
     let budget = budget();
     let heavy = flow("heavy");

@@ -28,6 +28,7 @@ pub use ticket::Details;
 pub(crate) use ticket::{SeatAccount, Ticket};
 
 use crate::RequestUsage;
+use crate::operation::Operation;
 use flow_table::{FlowKey, FlowTable, Shards};
 use parking_lot::{Mutex, RwLock};
 use permit::Need;
@@ -144,6 +145,8 @@ impl FlowControl {
         details: Details,
         usage: &'a RequestUsage,
     ) -> Classified<'a> {
+        usage.operation.get_or_init(|| Operation::of(request));
+
         let need = match self.mode {
             Mode::PriorityAndFairness(_) => self.classify_by_schema(request, details, usage),
             Mode::MaxInFlight { reads, .. } if request.is_read => {

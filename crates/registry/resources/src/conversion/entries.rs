@@ -8,7 +8,8 @@
 //! of the webhook. That changes without notice, so results expire, and consistent gets and writes don't use them. An
 //! expired result stays as long as its object does, because lists need it while the webhook is down.
 
-use super::{Conversions, decode_original, version_to_convert, webhook};
+use super::originals::Originals;
+use super::{Conversions, version_to_convert, webhook};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
 use parking_lot::Mutex;
@@ -38,6 +39,8 @@ struct Position {
     index: usize,
     /// Whether the call has no other entry.
     is_alone: bool,
+    /// Whether this caller has started the call, and pays for it.
+    is_own: bool,
 }
 
 /// State of the conversion of one entry.
@@ -140,7 +143,10 @@ impl Conversions {
             while let Progress::Pending(call, position) = progress {
                 progress = match call.await {
                     Ok(converted) => Progress::Done(Arc::clone(&converted[position.index])),
-                    Err(status) if position.is_alone => return Err(status),
+                    // Another request may have had no memory, while this one has.
+                    Err(status) if position.is_alone && (position.is_own || status.code != 429) => {
+                        return Err(status);
+                    }
                     Err(_) => self.start(resource, version, std::slice::from_ref(entry)).remove(0),
                 };
             }
@@ -194,11 +200,11 @@ impl Conversions {
         let call = self.call(resource, version, missing.clone()).shared();
         let is_alone = missing.len() == 1;
         for (index, entry) in missing.into_iter().enumerate() {
-            let position = Position { index, is_alone };
+            let position = Position { index, is_alone, is_own: true };
             if let Some(key) = entry.key
                 && let Some(call) = call.downgrade()
             {
-                calls.insert(key, (call, position));
+                calls.insert(key, (call, Position { is_own: false, ..position }));
             }
             progress[entry.at] = Progress::Pending(call.clone(), position);
         }
@@ -217,13 +223,14 @@ impl Conversions {
             let _registration = registration;
             let version = |name: &str| resource.version(name).ok_or_else(Status::no_such_path);
 
-            let mut originals = Vec::with_capacity(entries.len());
+            let mut originals = Originals::paid_by(conversions.payer.clone());
             for entry in &entries {
                 let stored = entry.stored.value().map_err(Status::internal)?;
-                originals.push(decode_original(&resource, version(&entry.from)?, stored)?);
+                originals.add(&resource, version(&entry.from)?, stored).await?;
             }
 
-            let converted = webhook::call(&conversions.clients, &resource, version(&to)?, &originals).await?;
+            let converted =
+                webhook::call(&conversions.clients, &resource, version(&to)?, &originals.objects).await?;
 
             let mut results = Vec::with_capacity(entries.len());
             for (entry, object) in entries.into_iter().zip(&converted) {

@@ -5,6 +5,7 @@
 //! version.
 
 use super::Conversions;
+use pintle_meta::Status;
 use pintle_schema::Resource;
 use pintle_schema::resource::Version;
 use pintle_watchcache::Entry;
@@ -22,27 +23,32 @@ const PAUSE: Duration = Duration::from_secs(10);
 impl Conversions {
     /// [`Conversions::entries`] for a caller that reads only metadata. If the webhook fails or is slow, it gets the
     /// stored entries.
+    ///
+    /// # Errors
+    /// 429 if there is no memory for the conversion.
     pub async fn metadata(
         &self,
         resource: &Arc<Resource>,
         version: &Version,
         stored: Vec<Arc<Entry>>,
-    ) -> Vec<Arc<Entry>> {
+    ) -> Result<Vec<Arc<Entry>>, Status> {
         let name = resource.group_resource();
         if self.paused.peek(&name).is_some() {
-            return stored;
+            return Ok(stored);
         }
 
         let started = Instant::now();
         let conversion = self.entries(resource, version, stored.clone());
-        if let Ok(Ok(converted)) = timeout(TIMEOUT, conversion).await {
-            return converted;
+        match timeout(TIMEOUT, conversion).await {
+            Ok(Ok(converted)) => return Ok(converted),
+            Ok(Err(status)) if status.code == 429 => return Err(status),
+            Ok(Err(_)) | Err(_) => {}
         }
 
         if started.elapsed() >= SLOW_FAILURE {
             tracing::warn!(resource = %name, "conversion webhook does not respond; serving metadata as it is stored");
             self.paused.insert(name, (), PAUSE);
         }
-        stored
+        Ok(stored)
     }
 }

@@ -10,6 +10,7 @@
 
 mod entries;
 mod metadata;
+mod originals;
 mod response;
 mod review;
 mod webhook;
@@ -17,9 +18,12 @@ mod webhook;
 use crate::cluster_services::ClusterServices;
 use crate::served::ServedResources;
 use crate::storage_errors::stored_status;
+use crate::work_size;
 use bytes::Bytes;
 use entries::{Calls, ConversionCache};
 use parking_lot::Mutex;
+use pintle_flowcontrol::cpu::WorkPermit;
+use pintle_flowcontrol::memory::RequestMemory;
 use pintle_meta::{GroupResource, ObjectMut, Status, Str, Value};
 use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::resource::Version;
@@ -42,6 +46,8 @@ pub struct Conversions {
     calls: Arc<Calls>,
     /// Resources whose metadata is read without the webhook.
     paused: Arc<TtlCache<GroupResource, ()>>,
+    /// The read that pays for the calls which this clone starts.
+    payer: Option<Arc<RequestMemory>>,
 }
 
 impl Conversions {
@@ -57,7 +63,14 @@ impl Conversions {
             paused: Arc::new(TtlCache::new(FAILURES_MAX)),
             clients,
             calls: Arc::default(),
+            payer: None,
         }
+    }
+
+    /// A clone for a get, list or watch, whose conversions fail with 429 if `payer` has no room for them.
+    #[must_use]
+    pub fn paid_by(&self, payer: Option<Arc<RequestMemory>>) -> Conversions {
+        Conversions { payer, ..self.clone() }
     }
 
     /// Drops the clients and results of CRDs that have changed or were deleted.
@@ -75,19 +88,22 @@ impl Conversions {
         self.cache.keep_generations(&generations);
     }
 
-    /// Stored bytes that can be read in `version` without the webhook.
+    /// Stored bytes that can be read in `version` without the webhook. `reserve` gets the memory of the object that
+    /// waits for the webhook.
     ///
     /// # Errors
-    /// 500 if the webhook fails.
+    /// 500 if the webhook fails, or the error of `reserve`.
     pub async fn stored(
         &self,
         resource: &Resource,
         version: &Version,
         bytes: Bytes,
+        reserve: impl FnOnce(usize) -> Result<(), Status>,
     ) -> Result<Bytes, Status> {
         let Some(from) = version_to_convert(resource, version, &bytes) else { return Ok(bytes) };
 
-        let original = decode_original(resource, from, &bytes)?;
+        let original = decode_original(resource, from, &bytes).await?;
+        reserve(work_size::of_document(&original))?;
         let converted = self.convert(resource, from, version, original).await?;
         Ok(form::converted_bytes(&converted))
     }
@@ -150,7 +166,10 @@ fn version_to_convert<'a>(resource: &'a Resource, to: &Version, stored: &[u8]) -
 }
 
 /// A stored object as the webhook gets it: pruned, and with the defaults of its version `from`.
-fn decode_original(resource: &Resource, from: &Version, stored: &[u8]) -> Result<Value, Status> {
+async fn decode_original(resource: &Resource, from: &Version, stored: &[u8]) -> Result<Value, Status> {
+    let mut permit = WorkPermit::acquire().await;
+    permit.reserve(work_size::of_stored(resource, stored));
+
     let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
     form::from_stored(resource, storage, from, stored, 0).map_err(|error| stored_status(&error))
 }

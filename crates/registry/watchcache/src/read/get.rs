@@ -65,7 +65,8 @@ impl ResourceView {
         Ok(self.get_cached(key))
     }
 
-    fn get_cached(&self, key: &[u8]) -> GetResponse {
+    /// Gets the object as the cache has it right now. It never waits, so it finds nothing before the cache is loaded.
+    pub fn get_cached(&self, key: &[u8]) -> GetResponse {
         // Read before the lock is taken: then the map contains every change up to this revision.
         let synced = self.reflector.synced.get();
         self.resource.read(|state| GetResponse {

@@ -1,10 +1,15 @@
-//! Another attempt to read the values that could not be decrypted.
+//! Values that could not be decrypted, and another attempt to read them.
 
 use super::view::ResourceView;
 use crate::error::Result;
 use crate::reflector::initial_list::read_range;
 
 impl ResourceView {
+    /// Whether the cache has a value that it can't read. The start of each list then looks at all objects of its range.
+    pub fn has_unreadable_value(&self) -> bool {
+        self.resource.read(|state| state.map.unreadable() > 0)
+    }
+
     /// Reads the cached values that could not be decrypted from storage again. If some can be decrypted now, the
     /// watches of the resource expire. Returns why the first of the others still can't.
     ///

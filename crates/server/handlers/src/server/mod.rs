@@ -203,11 +203,12 @@ impl Flows {
             Mode::MaxInFlight { reads: limits.reads, writes: limits.writes }
         };
 
+        let memory = Arc::default();
         Flows {
             priority: FlowControl::new(mode),
             cpu: CpuScheduler::for_current_runtime(),
-            threads: RequestThreads::for_current_runtime(STACK_SIZE),
-            memory: Arc::default(),
+            threads: RequestThreads::for_current_runtime(STACK_SIZE, Arc::clone(&memory)),
+            memory,
             accounts: Accounts::default(),
             heartbeats: limits.batch_node_heartbeats.then(HeartbeatRounds::default),
         }

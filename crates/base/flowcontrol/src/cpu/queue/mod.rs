@@ -1,5 +1,5 @@
-//! The order of turns: start-time fair queuing between flows, and round robin between the lanes of a flow.
-//! A state machine without clocks, tasks or locks.
+//! The order of turns: start-time fair queuing between flows, and round robin between the lanes of a flow. Each
+//! operation has its own lanes. This is a state machine without clocks, tasks or locks.
 
 mod summary;
 #[cfg(test)]
@@ -9,6 +9,7 @@ pub(super) use summary::QueueSummary;
 
 use super::SLICE;
 use super::account::{CREDIT_MAX, CpuAccount, virtual_cost};
+use crate::operation::Operation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,8 +40,21 @@ impl Lane {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Ticket {
     pub(super) lane: Lane,
+    operation: Operation,
     rank: u64,
     number: u64,
+}
+
+impl Ticket {
+    /// The same position, in the lane of `operation`.
+    pub(super) fn for_operation(self, operation: Operation) -> Ticket {
+        Ticket { operation, ..self }
+    }
+
+    /// A position behind all waiters of its lane.
+    fn end_of_lane(self) -> Ticket {
+        Ticket { rank: u64::MAX, number: u64::MAX, ..self }
+    }
 }
 
 /// Waiters of type `W`, by flow.
@@ -62,9 +76,8 @@ struct WaitingFlow<W> {
     shares: u32,
     /// Virtual time when the flow was last sorted, with the expected cost of the turns that it got then.
     position: u64,
-    last_lane: Lane,
-    /// Waiters of each [`Lane`].
-    lanes: [BTreeMap<Ticket, W>; 3],
+    last_turn: Option<Ticket>,
+    waiters: BTreeMap<Ticket, W>,
 }
 
 impl<W> FairQueue<W> {
@@ -94,7 +107,7 @@ impl<W> FairQueue<W> {
     /// A new ticket. In a lane, the lowest `rank` goes first.
     pub(super) fn ticket(&mut self, lane: Lane, rank: u64) -> Ticket {
         self.last_number += 1;
-        Ticket { lane, rank, number: self.last_number }
+        Ticket { lane, operation: Operation::default(), rank, number: self.last_number }
     }
 
     /// Adds a waiter, or replaces the one with this ticket.
@@ -109,11 +122,11 @@ impl<W> FairQueue<W> {
             let position = account.virtual_time();
             self.order.insert((position, key));
             let account = account.clone();
-            WaitingFlow { account, shares, position, last_lane: Lane::Body, lanes: Default::default() }
+            WaitingFlow { account, shares, position, last_turn: None, waiters: BTreeMap::new() }
         });
         flow.shares = shares;
 
-        let is_new = flow.lanes[ticket.lane as usize].insert(ticket, waiter).is_none();
+        let is_new = flow.waiters.insert(ticket, waiter).is_none();
         if is_new {
             self.is_last_alone = self.len == 0;
             self.len += 1;
@@ -123,7 +136,7 @@ impl<W> FairQueue<W> {
     /// Whether the ticket still waits for its turn.
     pub(super) fn contains(&self, account: &CpuAccount, ticket: Ticket) -> bool {
         let flow = self.flows.get(&account.queue_key());
-        flow.is_some_and(|flow| flow.lanes[ticket.lane as usize].contains_key(&ticket))
+        flow.is_some_and(|flow| flow.waiters.contains_key(&ticket))
     }
 
     /// Removes a waiter; `None` if it has got its turn.
@@ -131,9 +144,19 @@ impl<W> FairQueue<W> {
         self.take(account.queue_key(), ticket)
     }
 
+    /// Whether an operation of a flow waits that `may_run`.
+    pub(super) fn has_waiter(&self, may_run: impl Fn(&CpuAccount, Operation) -> bool) -> bool {
+        self.flows.values().any(|flow| flow.next_ticket(&may_run).is_some())
+    }
+
     /// Removes the waiters whose turn it is: short requests that take about `time` together, and at most one that
-    /// runs in slices.
-    pub(super) fn next_batch(&mut self, time: Duration) -> Vec<W> {
+    /// runs in slices. Waiters that fail `may_run` keep their places.
+    pub(super) fn next_batch(
+        &mut self,
+        time: Duration,
+        may_run: impl Fn(&CpuAccount, Operation) -> bool,
+    ) -> Vec<W> {
+        let mut passed_over = Vec::new();
         let mut batch = Vec::with_capacity(self.len.min(BATCH_MAX));
         let mut cost = Duration::ZERO;
 
@@ -150,12 +173,15 @@ impl<W> FairQueue<W> {
                 continue;
             }
 
-            let ticket = flow.next_ticket().expect("each flow of the order has waiters");
+            let Some(ticket) = flow.next_ticket(&may_run) else {
+                passed_over.push((position, key));
+                continue;
+            };
 
             // The account is only charged after a turn has run. Until then the flow is sorted by an estimate, so
             // that it does not get the whole batch.
             cost += if ticket.lane == Lane::Short { flow.account.poll_cost() } else { SLICE };
-            flow.last_lane = ticket.lane;
+            flow.last_turn = Some(ticket);
             flow.position = used.saturating_add(virtual_cost(cost, flow.shares));
             self.order.insert((flow.position, key));
             self.clock = self.clock.max(used);
@@ -172,15 +198,16 @@ impl<W> FairQueue<W> {
             }
         }
 
+        self.order.extend(passed_over);
         batch
     }
 
     fn take(&mut self, key: u64, ticket: Ticket) -> Option<W> {
         let flow = self.flows.get_mut(&key)?;
-        let waiter = flow.lanes[ticket.lane as usize].remove(&ticket)?;
+        let waiter = flow.waiters.remove(&ticket)?;
         self.len -= 1;
 
-        if flow.lanes.iter().all(BTreeMap::is_empty) {
+        if flow.waiters.is_empty() {
             flow.account.set_queue_key(0);
             self.order.remove(&(flow.position, key));
             self.flows.remove(&key);
@@ -190,9 +217,19 @@ impl<W> FairQueue<W> {
 }
 
 impl<W> WaitingFlow<W> {
-    /// First ticket of the next lane that has one.
-    fn next_ticket(&self) -> Option<Ticket> {
-        let mut lanes = self.lanes.iter().cycle().skip(self.last_lane as usize + 1).take(self.lanes.len());
-        lanes.find_map(|lane| lane.keys().next().copied())
+    /// First ticket of the next lane that may run.
+    fn next_ticket(&self, may_run: impl Fn(&CpuAccount, Operation) -> bool) -> Option<Ticket> {
+        let first = self.first_of_next_lane(self.last_turn)?;
+        let mut ticket = first;
+        while !may_run(&self.account, ticket.operation) {
+            ticket = self.first_of_next_lane(Some(ticket)).filter(|next| *next != first)?;
+        }
+        Some(ticket)
+    }
+
+    /// The first lane follows the last one.
+    fn first_of_next_lane(&self, after: Option<Ticket>) -> Option<Ticket> {
+        let later = after.and_then(|after| self.waiters.range(after.end_of_lane()..).next());
+        later.or_else(|| self.waiters.first_key_value()).map(|(ticket, _)| *ticket)
     }
 }

@@ -50,7 +50,7 @@ impl Model {
     }
 
     fn run_batch(&mut self) -> Vec<usize> {
-        let batch = self.queue.next_batch(SLICE);
+        let batch = self.queue.next_batch(SLICE, |_, _| true);
         assert!(!batch.is_empty());
 
         for &index in &batch {
@@ -158,7 +158,7 @@ proptest! {
                     accounts[flow].record_cost(cost);
                 }
                 Step::Dispatch => {
-                    let batch = queue.next_batch(SLICE);
+                    let batch = queue.next_batch(SLICE, |_, _| true);
                     prop_assert_eq!(batch.is_empty(), waiting.is_empty());
                     for ticket in batch {
                         let flow = waiting.remove(&ticket).unwrap();
@@ -171,7 +171,7 @@ proptest! {
         }
 
         while !waiting.is_empty() {
-            let batch = queue.next_batch(SLICE);
+            let batch = queue.next_batch(SLICE, |_, _| true);
             prop_assert!(!batch.is_empty());
             for ticket in batch {
                 prop_assert!(waiting.remove(&ticket).is_some());
@@ -197,7 +197,7 @@ fn lanes_of_a_flow_take_turns_and_each_has_the_lowest_rank_first() {
     let waiters = [(Body, 1), (Body, 2), (Body, 3), (Sliced, 4), (Short, 6), (Short, 5)];
     let mut queue = queue_of(&CpuAccount::default(), &waiters);
 
-    let order: Vec<_> = (0..waiters.len()).flat_map(|_| queue.next_batch(SLICE)).collect();
+    let order: Vec<_> = (0..waiters.len()).flat_map(|_| queue.next_batch(SLICE, |_, _| true)).collect();
     assert_eq!(order, [(Short, 5), (Sliced, 4), (Body, 1), (Short, 6), (Body, 2), (Body, 3)]);
 }
 
@@ -211,7 +211,7 @@ fn only_a_short_request_that_has_waited_alone_gets_new_credit() {
             account.record_cost(SLICE);
         }
 
-        while !queue.next_batch(SLICE).is_empty() {}
+        while !queue.next_batch(SLICE, |_, _| true).is_empty() {}
         account.charge(CREDIT_MAX, 10, queue.clock());
         account.is_light(queue.clock())
     };
@@ -227,6 +227,21 @@ fn batch_has_about_one_slice_of_work() {
         let account = CpuAccount::default();
         account.record_cost(cost);
         let mut queue = queue_of(&account, &[(Lane::Short, 0); 100]);
-        assert_eq!(queue.next_batch(SLICE).len(), turns);
+        assert_eq!(queue.next_batch(SLICE, |_, _| true).len(), turns);
     }
+}
+
+#[test]
+fn operations_of_a_flow_take_turns_and_one_that_may_not_run_keeps_its_order() {
+    let account = CpuAccount::default();
+    let mut queue = FairQueue::new();
+    for (operation, rank) in [(1, 1), (1, 2), (2, 3), (2, 4), (3, 5), (3, 6)] {
+        let ticket = queue.ticket(Lane::Short, rank).for_operation(Operation(operation));
+        queue.insert(&account, 10, ticket, rank);
+    }
+
+    let is_not_second = |_: &CpuAccount, operation| operation != Operation(2);
+    assert_eq!(queue.next_batch(SLICE, is_not_second), [1, 5, 2, 6]);
+    assert!(!queue.has_waiter(is_not_second));
+    assert_eq!(queue.next_batch(SLICE, |_, _| true), [3, 4]);
 }

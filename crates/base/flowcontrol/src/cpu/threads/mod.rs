@@ -4,17 +4,23 @@
 //! ```text
 //! request is woken > fair queue > batch of one thread > poll > charge
 //!                        ^                |
-//!                        +---- monitor ---+  takes the rest of the batch from a long poll, and starts another thread
+//!                        +---- monitor ---+  takes the rest of the batch from a long poll, and gives it to a spare thread
 //! ```
 
+mod long_polls;
 mod monitor;
+mod permit;
 mod request;
 mod runner;
 #[cfg(test)]
 mod tests;
 
+pub use permit::{NeedsThread, ThreadsOfRequest, WorkPermit};
+
 use super::queue::{FairQueue, QueueSummary};
+use crate::memory::MemoryBudget;
 use crate::{Flow, RequestUsage};
+use long_polls::LongPolls;
 use parking_lot::Mutex;
 use request::{Job, Request};
 use runner::Runner;
@@ -36,8 +42,9 @@ struct Shared {
     /// Most threads that take work at a time. Threads in long polls don't count.
     active_max: usize,
     stack_size: usize,
+    budget: Arc<MemoryBudget>,
     summary: QueueSummary,
-    /// Number of threads that have been replaced, and are still in their long polls.
+    /// A copy of the number of long polls, which needs no lock.
     long_polls: AtomicUsize,
     state: Mutex<State>,
 }
@@ -45,6 +52,7 @@ struct Shared {
 #[derive(Debug)]
 struct State {
     queue: FairQueue<Job>,
+    long_polls: LongPolls,
     /// Threads that run a batch, or are about to take one.
     active: Vec<Arc<Runner>>,
     /// Sleeping threads. The last one is woken first, because its stack is still in the processor's cache.
@@ -54,12 +62,19 @@ struct State {
     has_monitor: bool,
 }
 
+impl State {
+    /// Whether a request waits that may run.
+    fn has_work(&self) -> bool {
+        self.queue.has_waiter(|flow, operation| self.long_polls.may_run(flow, operation))
+    }
+}
+
 impl RequestThreads {
-    /// As many threads as the current runtime has workers, each with a stack of `stack_size` bytes.
+    /// Threads for the workers of the current runtime, each with a stack of `stack_size` bytes. Permits draw on `budget`.
     ///
     /// # Panics
     /// Outside of a runtime.
-    pub fn for_current_runtime(stack_size: usize) -> RequestThreads {
+    pub fn for_current_runtime(stack_size: usize, budget: Arc<MemoryBudget>) -> RequestThreads {
         let runtime = Handle::current();
         let active_max = runtime.metrics().num_workers();
 
@@ -67,13 +82,22 @@ impl RequestThreads {
         let summary = QueueSummary::of(&queue);
         let state = Mutex::new(State {
             queue,
+            long_polls: LongPolls::new(active_max),
             active: Vec::new(),
             idle: Vec::new(),
             is_waking: false,
             has_monitor: false,
         });
         let long_polls = AtomicUsize::new(0);
-        RequestThreads(Arc::new(Shared { runtime, active_max, stack_size, summary, long_polls, state }))
+        RequestThreads(Arc::new(Shared {
+            runtime,
+            active_max,
+            stack_size,
+            budget,
+            summary,
+            long_polls,
+            state,
+        }))
     }
 
     /// Whether the runtime allows request threads. One with a single thread does not: a simulation uses it so that a seed
@@ -98,11 +122,7 @@ impl RequestThreads {
 
     /// Whether requests have waited for a thread for 10 ms without a break, or long polls use all processors. Takes no lock.
     pub fn is_contended(&self) -> bool {
-        self.0.summary.is_contended() || self.long_polls_use_all_processors()
-    }
-
-    fn long_polls_use_all_processors(&self) -> bool {
-        self.0.long_polls.load(Ordering::Relaxed) >= self.0.active_max
+        self.0.summary.is_contended() || self.0.long_polls.load(Ordering::Relaxed) >= self.0.active_max
     }
 
     /// Whether the flow has used no more time than the waiting flows, and none of its requests waits. Takes no lock.
@@ -122,7 +142,12 @@ impl RequestThreads {
         let (lane, since) = request.enter_queue(state.queue.len() > 0);
 
         let ticket = state.queue.ticket(lane, self.0.summary.since_start(since));
-        state.queue.insert(request.account(), request.shares(), ticket, job);
+        state.queue.insert(
+            request.account(),
+            request.shares(),
+            ticket.for_operation(request.operation()),
+            job,
+        );
         self.0.summary.update(&state.queue);
     }
 
@@ -134,6 +159,7 @@ impl RequestThreads {
         }
 
         if state.active.len() < self.0.active_max
+            && state.has_work()
             && let Some(runner) = state.idle.pop()
         {
             runner.wake();
@@ -146,7 +172,8 @@ impl RequestThreads {
 
     /// Removes the requests whose turn it is from the queue.
     fn next_batch(&self, state: &mut State) -> Vec<Job> {
-        let batch = state.queue.next_batch(BATCH_TIME);
+        let batch =
+            state.queue.next_batch(BATCH_TIME, |flow, operation| state.long_polls.may_run(flow, operation));
         self.0.summary.update(&state.queue);
         batch
     }

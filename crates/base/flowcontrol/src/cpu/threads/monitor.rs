@@ -1,6 +1,7 @@
 //! The monitor replaces request threads that are in long polls. It is a task of the runtime, and runs only while
 //! requests wait. So a quiet server does not pay for it.
 
+use super::long_polls::THREADS_PER_WORKER;
 use super::runner::Runner;
 use super::{RequestThreads, State};
 use crate::cpu::LONG_POLL;
@@ -41,23 +42,27 @@ impl RequestThreads {
 
     fn replace_long_polls(&self, state: &mut State) {
         for runner in std::mem::take(&mut state.active) {
-            // As long as there is a processor for each long poll, it need not be slower than other work.
-            let lowers_priority = self.long_polls_use_all_processors();
-            let Some(waiters) = runner.give_way(lowers_priority) else {
+            let Some((request, waiters)) = runner.give_way() else {
                 state.active.push(runner);
                 continue;
             };
 
-            self.0.long_polls.fetch_add(1, Ordering::Relaxed);
+            state.long_polls.begin(request);
+            self.0.long_polls.store(state.long_polls.len(), Ordering::Relaxed);
             for job in waiters {
                 self.insert(state, job);
             }
         }
     }
 
-    /// Only the monitor starts threads, because a new thread inherits a lowered priority.
     fn start_threads(&self, state: &mut State) {
-        let wanted = (self.0.active_max - state.active.len()).min(state.queue.len());
+        if !state.has_work() {
+            return;
+        }
+
+        let free_places = self.0.active_max - state.active.len();
+        let spare = THREADS_PER_WORKER * self.0.active_max - state.active.len() - state.long_polls.len();
+        let wanted = free_places.min(spare).min(state.queue.len());
         for _ in state.idle.len()..wanted {
             match Runner::start(self) {
                 Ok(runner) => state.active.push(runner),

@@ -5,6 +5,7 @@ use crate::cpu::account::CpuAccount;
 use crate::cpu::queue::Lane;
 use crate::cpu::request::{POLL_OVERHEAD, shares_of};
 use crate::cpu::{SLICE, slice};
+use crate::operation::Operation;
 use crate::{Flow, RequestUsage, Wait};
 use async_task::{Builder, Runnable, Task};
 use parking_lot::Mutex;
@@ -69,6 +70,10 @@ impl Request {
 
     pub(super) fn account(&self) -> &CpuAccount {
         &self.flow.thread_cpu
+    }
+
+    pub(super) fn operation(&self) -> Operation {
+        self.usage.operation.get().copied().unwrap_or_default()
     }
 
     pub(super) fn shares(&self) -> u32 {

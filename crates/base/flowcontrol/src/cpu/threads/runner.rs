@@ -1,5 +1,6 @@
 //! One request thread: it takes batches from the queue, and polls their requests.
 
+use super::permit::mark_request_thread;
 use super::request::{Job, Request};
 use super::{RequestThreads, State};
 use crate::cpu::LONG_POLL;
@@ -27,16 +28,8 @@ pub(super) struct Runner {
 #[derive(Debug, Default)]
 struct Work {
     batch: VecDeque<Job>,
-    /// The request that is being polled, and since when.
+    /// The request that is being polled, and since when. The monitor takes it when it replaces the thread.
     polled: Option<(Arc<Request>, Instant)>,
-    /// Set once another thread has taken the place of this one.
-    replacement: Option<Replacement>,
-    priority: Priority,
-}
-
-#[derive(Debug)]
-struct Replacement {
-    has_low_priority: bool,
 }
 
 impl Runner {
@@ -60,32 +53,29 @@ impl Runner {
         !self.work.lock().batch.is_empty()
     }
 
-    /// If the thread is in a long poll, it stops taking work, and this returns the rest of its batch. With
-    /// `lowers_priority`, the kernel then prefers the other threads.
-    pub(super) fn give_way(&self, lowers_priority: bool) -> Option<VecDeque<Job>> {
+    /// If the thread is in a long poll, it stops taking work, and this returns its request and the rest of its batch.
+    pub(super) fn give_way(&self) -> Option<(Arc<Request>, VecDeque<Job>)> {
         let mut work = self.work.lock();
         let (request, _) = work.polled.take_if(|(_, since)| since.elapsed() >= LONG_POLL)?;
 
         // The poll is only charged when it ends. Until then, its flow would go first with each of its other requests.
         request.charge(LONG_POLL, LONG_POLL);
-
-        let has_low_priority = lowers_priority && work.priority.lower();
-        work.replacement = Some(Replacement { has_low_priority });
-        Some(std::mem::take(&mut work.batch))
+        Some((request, std::mem::take(&mut work.batch)))
     }
 
     fn run(self: Arc<Runner>, threads: &RequestThreads) {
-        self.work.lock().priority = Priority::of_current_thread();
+        mark_request_thread(&threads.0.budget);
 
         let mut state = threads.0.state.lock();
         loop {
-            let replacement = self.run_batches(threads, &mut state);
-            if let Some(Replacement { has_low_priority }) = replacement {
-                threads.0.long_polls.fetch_sub(1, Ordering::Relaxed);
+            if let Some(request) = self.run_batches(threads, &mut state) {
+                state.long_polls.end(&request);
+                threads.0.long_polls.store(state.long_polls.len(), Ordering::Relaxed);
 
-                // A process needs a privilege to raise a priority again.
-                if has_low_priority {
-                    return;
+                // Requests may have waited for the end of this poll.
+                if state.active.len() < threads.0.active_max {
+                    state.active.push(Arc::clone(&self));
+                    continue;
                 }
             }
 
@@ -95,12 +85,13 @@ impl Runner {
         }
     }
 
-    /// Takes batches until none is left, or the thread has been replaced. The thread is not active afterwards.
+    /// Takes batches until none is left, or the thread has been replaced. Returns the request of its long poll then.
+    /// The thread is not active afterwards.
     fn run_batches(
         &self,
         threads: &RequestThreads,
         state: &mut MutexGuard<'_, State>,
-    ) -> Option<Replacement> {
+    ) -> Option<Arc<Request>> {
         loop {
             let batch = threads.next_batch(state);
             if batch.is_empty() {
@@ -109,9 +100,9 @@ impl Runner {
             }
 
             self.begin_batch(threads, state, batch);
-            let replacement = MutexGuard::unlocked(state, || self.run_batch(threads));
-            if replacement.is_some() {
-                return replacement;
+            let replaced_in = MutexGuard::unlocked(state, || self.run_batch(threads));
+            if replaced_in.is_some() {
+                return replaced_in;
             }
         }
     }
@@ -131,7 +122,7 @@ impl Runner {
     }
 
     /// Polls the requests of the batch. Returns early if the thread has been replaced.
-    fn run_batch(&self, threads: &RequestThreads) -> Option<Replacement> {
+    fn run_batch(&self, threads: &RequestThreads) -> Option<Arc<Request>> {
         let mut work = self.work.lock();
         while let Some(job) = work.batch.pop_front() {
             let request = Arc::clone(job.metadata());
@@ -139,15 +130,15 @@ impl Runner {
 
             // This gives the poll the timers and sockets of the runtime, and the budget that `check_slice` uses up.
             MutexGuard::unlocked(&mut work, || threads.0.runtime.block_on(async { job.run() }));
-            work.polled = None;
+            let is_replaced = work.polled.take().is_none();
 
             let next_stage = request.take_next_stage();
-            if let Some(replacement) = work.replacement.take() {
+            if is_replaced {
                 drop(work);
                 if let Some(job) = next_stage {
                     threads.enqueue(job);
                 }
-                return Some(replacement);
+                return Some(request);
             }
             work.batch.extend(next_stage);
         }
@@ -166,36 +157,5 @@ impl Runner {
             state.idle.retain(|runner| !Arc::ptr_eq(runner, self));
         }
         is_active
-    }
-}
-
-/// The priority of one thread in the kernel. Only Linux has one for each thread.
-#[derive(Debug, Default)]
-struct Priority(Option<rustix::process::Pid>);
-
-impl Priority {
-    /// Added to the nice value. The thread then gets about a tenth of the time of another one.
-    const LOWER_BY: i32 = 10;
-
-    fn of_current_thread() -> Priority {
-        #[cfg(target_os = "linux")]
-        return Priority(Some(rustix::thread::gettid()));
-        #[cfg(not(target_os = "linux"))]
-        Priority(None)
-    }
-
-    /// Returns whether the priority has been lowered.
-    fn lower(&self) -> bool {
-        use rustix::process::{getpriority_process, setpriority_process};
-        if self.0.is_none() {
-            return false;
-        }
-
-        let lowered =
-            getpriority_process(self.0).and_then(|nice| setpriority_process(self.0, nice + Self::LOWER_BY));
-        if let Err(error) = lowered {
-            tracing::debug!(%error, "lowering the priority of a long request failed");
-        }
-        lowered.is_ok()
     }
 }

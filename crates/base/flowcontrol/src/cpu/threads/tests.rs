@@ -1,8 +1,10 @@
 //! A poll that waits for a channel stands for one that computes: it keeps its thread for as long as the test wants.
 
+use super::long_polls::THREADS_PER_WORKER;
 use super::*;
 use crate::cpu::tests::{flow, poll_once, spin};
-use crate::cpu::{SLICE, check_slice, yield_to_cohort};
+use crate::cpu::{LONG_POLL, SLICE, check_slice, yield_to_cohort};
+use crate::operation::Operation;
 use std::pin::pin;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
@@ -14,7 +16,7 @@ use tokio::time::{advance, sleep, timeout};
 const HANG_TIMEOUT: Duration = Duration::from_secs(120);
 
 fn threads() -> RequestThreads {
-    RequestThreads::for_current_runtime(1 << 20)
+    RequestThreads::for_current_runtime(1 << 20, Arc::default())
 }
 
 /// Starts a request, whose result the test must get in time.
@@ -26,20 +28,26 @@ where
     async move { timeout(HANG_TIMEOUT, task).await.unwrap() }
 }
 
-/// A request with a poll that lasts until `end` is dropped. It then returns the nice value of its thread.
+/// A request with a poll that lasts until `end` is dropped.
 struct LongPoll<F> {
     has_begun: oneshot::Receiver<()>,
     end: SyncSender<()>,
     result: F,
 }
 
-fn long_poll(threads: &RequestThreads, flow: &Arc<Flow>) -> LongPoll<impl Future<Output = i32> + use<>> {
+fn long_poll(
+    threads: &RequestThreads,
+    flow: &Arc<Flow>,
+    operation: u64,
+) -> LongPoll<impl Future<Output = ()> + use<>> {
+    let usage = Arc::<RequestUsage>::default();
+    usage.operation.set(Operation(operation)).unwrap();
+
     let (begun, has_begun) = oneshot::channel();
     let (end, ended) = sync_channel(1);
-    let result = request(threads, flow, async move {
+    let result = threads.spawn(flow, &usage, async move {
         begun.send(()).unwrap();
         ended.recv().unwrap_err();
-        rustix::process::getpriority_process(None).unwrap()
     });
     LongPoll { has_begun, end, result }
 }
@@ -48,29 +56,94 @@ async fn begin<F>(poll: &mut LongPoll<F>) {
     timeout(HANG_TIMEOUT, &mut poll.has_begun).await.unwrap().unwrap();
 }
 
-async fn end(poll: LongPoll<impl Future<Output = i32>>) -> i32 {
+async fn end(poll: LongPoll<impl Future<Output = ()>>) {
     drop(poll.end);
-    poll.result.await
+    timeout(HANG_TIMEOUT, poll.result).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn long_polls_of_many_flows_stop_neither_timers_nor_other_requests() {
     let threads = threads();
-    let flows: Vec<_> = (0..10).map(|user| flow(&user.to_string())).collect();
+    let flows: Vec<_> = (0..6).map(|user| flow(&user.to_string())).collect();
     // They arrive together, so some are in the batch of a thread whose first poll does not end.
-    let mut polls: Vec<_> = flows.iter().cycle().take(40).map(|flow| long_poll(&threads, flow)).collect();
-    for poll in &mut polls {
+    let mut polls: Vec<_> = flows.iter().cycle().take(40).map(|flow| long_poll(&threads, flow, 0)).collect();
+    for poll in &mut polls[..flows.len()] {
         begin(poll).await;
     }
 
     request(&threads, &flow("other"), async { sleep(SLICE).await }).await;
-    request(&threads, &flows[0], async {}).await;
     assert!(threads.is_contended(), "flow control must not take this server for idle");
 
     for poll in polls {
         end(poll).await;
     }
-    request(&threads, &flows[0], async {}).await;
+}
+
+/// Number of long polls that run at once, if these flows ask for forty. It waits for `expected` of them.
+async fn concurrent_long_polls(flows: usize, operations: u64, expected: usize) -> usize {
+    let threads = threads();
+    let flows: Vec<_> = (0..flows).map(|user| flow(&user.to_string())).collect();
+    let start = |(flow, number)| long_poll(&threads, flow, number % operations);
+    let polls: Vec<_> = flows.iter().cycle().zip(0..40_u64).map(start).collect();
+    let begun = || polls.iter().filter(|poll| !poll.has_begun.is_empty()).count();
+
+    let reached = async {
+        while begun() < expected {
+            sleep(LONG_POLL).await;
+        }
+    };
+    timeout(HANG_TIMEOUT, reached).await.unwrap();
+    // Without a bound, the monitor would start further threads meanwhile.
+    sleep(20 * LONG_POLL).await;
+    let concurrent = begun();
+
+    JoinSet::from_iter(polls.into_iter().map(|poll| async move {
+        let _kept_open = poll.has_begun;
+        drop(poll.end);
+        timeout(HANG_TIMEOUT, poll.result).await.unwrap();
+    }))
+    .join_all()
+    .await;
+    concurrent
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn threads_are_bounded_for_one_operation_for_one_flow_and_in_total() {
+    assert_eq!(concurrent_long_polls(1, 1, 2).await, 2);
+    assert_eq!(concurrent_long_polls(1, 40, THREADS_PER_WORKER / 2).await, THREADS_PER_WORKER / 2);
+    assert_eq!(concurrent_long_polls(40, 1, THREADS_PER_WORKER).await, THREADS_PER_WORKER);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn long_polls_of_one_operation_do_not_stop_the_other_operations_of_their_flow() {
+    let threads = threads();
+    let user = flow("user");
+    let mut polls: Vec<_> = (0..40).map(|_| long_poll(&threads, &user, 1)).collect();
+    for poll in &mut polls[..2] {
+        begin(poll).await;
+    }
+
+    request(&threads, &user, async { sleep(SLICE).await }).await;
+    for poll in polls {
+        end(poll).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn work_moves_to_a_request_thread_when_it_asks_for_a_permit() {
+    let is_request_thread = || std::thread::current().name() == Some("request");
+    let usage = Arc::<RequestUsage>::default();
+    usage.flow.set(flow("reader")).unwrap();
+    let of_request = usage.scope(async { threads().of_current_request() }).await;
+
+    let work = Box::pin(async move {
+        sleep(SLICE).await;
+        let before = is_request_thread();
+        WorkPermit::acquire().await;
+        sleep(SLICE).await;
+        (before, is_request_thread())
+    });
+    assert_eq!(timeout(HANG_TIMEOUT, of_request.run(work)).await.unwrap(), (false, true));
 }
 
 #[tokio::test(start_paused = true)]
@@ -86,20 +159,16 @@ async fn threads_are_contended_while_requests_wait() {
     assert!(threads.is_contended());
 }
 
-#[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn only_long_polls_without_a_processor_get_a_low_priority() {
+async fn flow_goes_on_while_each_long_poll_has_a_processor() {
     let threads = threads();
-    let flood = flow("flood");
-    let mut first = long_poll(&threads, &flood);
-    begin(&mut first).await;
-    let mut second = long_poll(&threads, &flood);
-    begin(&mut second).await;
-    request(&threads, &flood, async {}).await;
+    let user = flow("user");
+    let mut poll = long_poll(&threads, &user, 0);
+    begin(&mut poll).await;
 
-    let usual = rustix::process::getpriority_process(None).unwrap();
-    assert_eq!(end(second).await, (usual + 10).min(19));
-    assert_eq!(end(first).await, usual);
+    request(&threads, &user, async {}).await;
+    assert_eq!(threads.0.state.lock().long_polls.len(), 1);
+    end(poll).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -9,19 +9,20 @@ use foldhash::fast::RandomState;
 use imbl::GenericHashMap;
 use imbl::shared_ptr::DefaultSharedPtr;
 use pintle_context::ObjectRef;
-use pintle_flowcontrol::cpu::run_long_step;
+use pintle_flowcontrol::cpu::check_slice;
 use pintle_identity::{User, service_account};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Str, Value};
 use pintle_storage::Revision;
 use std::sync::{Arc, OnceLock};
+use tokio::task::coop::consume_budget;
 
 /// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
 const REPEATED_SIZE_MAX: usize = 1024 * 1024;
 
-/// Size in bytes of the bindings and roles that a decision may visit before it counts as long. A plain get is authorized
+/// Size in bytes of the bindings and roles that a decision visits before other work may run. A plain get is authorized
 /// on a worker, and whoever administers a namespace can bind any number of large roles.
-const SHORT_DECISION_BYTES: usize = 256 * 1024;
+const STEP_BYTES: usize = 256 * 1024;
 /// What a binding counts for, besides its role.
 const BINDING_BYTES: usize = 256;
 
@@ -232,7 +233,11 @@ impl Index {
     /// `namespace`.
     ///
     /// Upstream: validation.DefaultRuleResolver.VisitRulesFor
-    fn bindings<'a>(&'a self, user: &'a User, namespace: &'a str) -> impl Iterator<Item = BoundRole<'a>> {
+    fn bindings<'a>(
+        &'a self,
+        user: &'a User,
+        namespace: &'a str,
+    ) -> impl Iterator<Item = BoundRole<'a>> + Send {
         let namespace = if namespace.is_empty() { None } else { Some(namespace) };
         let scopes = std::iter::once("").chain(namespace).filter_map(|scope| self.scopes.get(scope));
 
@@ -240,13 +245,13 @@ impl Index {
         let mut seen_lists = HashSet::default();
         let lists = scopes
             .flat_map(|scope| scope.lists_of(user))
-            .filter(move |list| seen_lists.insert(Arc::as_ptr(list)));
+            .filter(move |list| seen_lists.insert(Arc::as_ptr(list).addr()));
 
         // A binding can name many of the user's groups.
         let mut seen_bindings = HashSet::default();
         let bindings = lists
             .flat_map(|list| list.iter())
-            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)));
+            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding).addr()));
 
         bindings.map(|binding| BoundRole {
             binding,
@@ -269,29 +274,25 @@ impl Index {
     /// Decision for one request.
     ///
     /// Upstream: rbac.RBACAuthorizer.Authorize
-    pub fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
+    pub async fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
         let mut seen_roles = HashSet::default();
-        let mut allows = |BoundRole { binding, role }: &BoundRole<'_>| {
+        let mut visited_bytes = 0;
+
+        for BoundRole { binding, role } in self.bindings(attributes.user, attributes.namespace) {
+            visited_bytes += BINDING_BYTES + role.map_or(0, |role| role.size);
+            if visited_bytes > STEP_BYTES {
+                visited_bytes = 0;
+                check_slice();
+                consume_budget().await;
+            }
+
             let Some(role) = role else {
                 errors.push(missing_role(binding));
-                return false;
+                continue;
             };
-            seen_roles.insert(Arc::as_ptr(role)) && role.allows(&requested)
-        };
-
-        let mut bindings = self.bindings(attributes.user, attributes.namespace).fuse();
-        let mut visited_bytes = 0;
-        while let Some(bound) = bindings.next() {
-            visited_bytes += BINDING_BYTES + bound.role.map_or(0, |role| role.size);
-            let allowing = if visited_bytes <= SHORT_DECISION_BYTES {
-                Some(bound).filter(&mut allows)
-            } else {
-                run_long_step(|| std::iter::once(bound).chain(&mut bindings).find(&mut allows))
-            };
-
-            if let Some(BoundRole { binding, .. }) = allowing {
+            if seen_roles.insert(Arc::as_ptr(role).addr()) && role.allows(&requested) {
                 let reason = ["RBAC: allowed by ", binding.description(attributes.user)].concat();
                 return Evaluation { is_allowed_by_rbac: true, ..Evaluation::allow(reason) };
             }
@@ -493,8 +494,8 @@ mod tests {
         assert_eq!(index.grants(&bob, "a").listed_rules().len(), 11);
     }
 
-    #[test]
-    fn a_long_decision_finds_the_binding_at_any_position() {
+    #[tokio::test]
+    async fn a_long_decision_finds_the_binding_at_any_position() {
         let bob = User { name: "bob".to_owned(), ..User::default() };
         let get = Attributes { namespace: "a", ..Attributes::of_resource(&bob, "get", "", "pods") };
         let mut index = Index::default();
@@ -505,11 +506,11 @@ mod tests {
         );
         bind(&mut index, "a", "last", "{kind: User, name: bob}");
 
-        for number in 0..SHORT_DECISION_BYTES / BINDING_BYTES + 2 {
+        for number in 0..STEP_BYTES / BINDING_BYTES + 2 {
             bind(&mut index, "", &format!("dangling-{number}"), "{kind: User, name: bob}");
-            assert!(index.authorize(&get).is_allowed_by_rbac, "after {number} other bindings");
+            assert!(index.authorize(&get).await.is_allowed_by_rbac, "after {number} other bindings");
         }
-        assert!(!index.authorize(&Attributes { verb: "delete", ..get }).is_allowed_by_rbac);
+        assert!(!index.authorize(&Attributes { verb: "delete", ..get }).await.is_allowed_by_rbac);
     }
 
     #[test]

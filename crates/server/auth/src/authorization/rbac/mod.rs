@@ -166,11 +166,11 @@ impl Authorizer for Rbac {
         Box::pin(async move {
             // Unlike `index`, this counts no reference.
             if let Some(index) = &*self.0.index.load() {
-                return index.authorize(attributes);
+                return index.authorize(attributes).await;
             }
 
             match self.index().await {
-                Ok(index) => index.authorize(attributes),
+                Ok(index) => index.authorize(attributes).await,
                 Err(NotCurrent) => Evaluation::loading("roles and role bindings are not loaded yet"),
             }
         })

@@ -34,7 +34,12 @@ impl PolicyRule {
 
     /// Reads one item of `rules`. Absent fields are empty.
     pub fn read(rule: &Value) -> PolicyRule {
-        let texts = |field: &str| rule.texts_at(&[field]).map(Str::from).collect();
+        let texts = |field: &str| {
+            // Most lists have one text, and `collect` would keep room for four.
+            let mut texts = Vec::with_capacity(rule.items_at(&[field]).len());
+            texts.extend(rule.texts_at(&[field]).map(Str::from));
+            texts
+        };
         PolicyRule {
             verbs: texts("verbs"),
             api_groups: texts("apiGroups"),

@@ -29,7 +29,10 @@ fn reasons_are_those_of_kube_apiserver() {
 
     let bob = User { name: "bob".to_owned(), ..User::default() };
     let evaluation = |verb, namespace| {
-        index.authorize(&Attributes { namespace, ..Attributes::of_resource(&bob, verb, "", "pods") })
+        index
+            .authorize(&Attributes { namespace, ..Attributes::of_resource(&bob, verb, "", "pods") })
+            .now_or_never()
+            .unwrap()
     };
 
     let allowed = evaluation("get", "a");
@@ -100,7 +103,9 @@ async fn unreadable_public_info_viewer_grants_only_health_checks() {
         let mut paths = vec!["/livez", "/readyz", "/metrics"];
         paths.retain(|&path| {
             let request = Attributes::of_resource(&anonymous, "get", "", "");
-            index.authorize(&Attributes { is_resource: false, path, ..request }).decision == Decision::Allow
+            let evaluation =
+                index.authorize(&Attributes { is_resource: false, path, ..request }).now_or_never();
+            evaluation.unwrap().decision == Decision::Allow
         });
         paths
     };

@@ -43,7 +43,9 @@ impl ConvertingSelection {
     /// may select by the labels of another version.
     pub(super) fn for_read(mut self: Arc<Self>, encoder: &ResponseEncoder) -> Arc<ConvertingSelection> {
         let is_metadata_only = encoder.is_metadata_only() && self.selection.reads_only_metadata();
-        Arc::make_mut(&mut self).is_metadata_only = is_metadata_only;
+        let selection = Arc::make_mut(&mut self);
+        selection.is_metadata_only = is_metadata_only;
+        selection.conversions = encoder.conversions();
         self
     }
 
@@ -51,7 +53,7 @@ impl ConvertingSelection {
     async fn converted(&self, stored: Vec<Arc<Entry>>) -> Result<Vec<Arc<Entry>>, Status> {
         let ConvertingSelection { conversions, endpoint, .. } = self;
         if self.is_metadata_only {
-            return Ok(conversions.metadata(&endpoint.resource, endpoint.version(), stored).await);
+            return conversions.metadata(&endpoint.resource, endpoint.version(), stored).await;
         }
         conversions.entries(&endpoint.resource, endpoint.version(), stored).await
     }

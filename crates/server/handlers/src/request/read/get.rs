@@ -54,9 +54,9 @@ pub(super) async fn get(
         entry = Conversions::bypassing_cache(&endpoint.resource, endpoint.version(), entry);
     }
 
-    let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
+    let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?.for_read(&request.received.head);
     let entry = encoder.readable(entry).await?;
-    encoder.entry(200, &entry)
+    encoder.entry(entry).await
 }
 
 /// Reads the latest state of an object, in the endpoint's version.

@@ -24,7 +24,7 @@ pub(super) async fn list(
 
     let namespace = endpoint.namespace_of(&request.received.info);
     let list_query = ListQuery::new(server, &view, endpoint, namespace, &options)?;
-    let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
+    let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?.for_read(&request.received.head);
     let list_query = list_query.for_read(&encoder);
 
     let stages = &request.received.stages;

@@ -7,6 +7,7 @@ use crate::request::respond::{ListMeta, ListPage, ResponseEncoder};
 use crate::server::Server;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::names::{dns1123_label, path_segment_name};
 use pintle_meta::value::{Map, Value, parse, syntax_error, to_json};
 use pintle_meta::{ResourceVersion, Status};
@@ -63,6 +64,10 @@ impl<'a> ListQuery<'a> {
     /// # Errors
     /// 410 if the revision is compacted, 504 if the server does not have it in time, and errors of storage.
     pub(crate) async fn read(&self) -> Result<ListReader, Status> {
+        if self.selection.may_decode() || self.view.has_unreadable_value() {
+            WorkPermit::acquire().await;
+        }
+
         let base = self.base();
         let range = match &self.scope.name {
             Some(name) => KeyRange::key([&base, name.as_bytes()].concat()),
@@ -100,7 +105,7 @@ impl<'a> ListQuery<'a> {
             remaining: page.next.and_then(|next| next.remaining),
             shard_selector: self.selection.shard().map(ToString::to_string),
         };
-        Ok(ListPage { objects: page.objects, meta })
+        Ok(ListPage { objects: page.objects, selection_decodes: self.selection.may_decode(), meta })
     }
 
     /// Key prefix of the list.

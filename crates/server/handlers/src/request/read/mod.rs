@@ -12,7 +12,9 @@ mod watch;
 mod watch_body;
 mod watch_events;
 mod watch_gzip;
+mod watch_memory;
 mod watch_metrics;
+mod watch_source;
 
 pub(crate) use get::{object, objects};
 pub use list::all_objects;
@@ -53,7 +55,12 @@ pub(crate) async fn read(
 
     match verb {
         Verb::Get => get::get(&server, &request, &endpoint, negotiated).await,
-        Verb::List => Box::pin(list::list(&server, &request, &endpoint, negotiated)).await,
+        Verb::List => {
+            let threads = server.flows.threads.of_current_request();
+            threads
+                .run(Box::pin(async move { list::list(&server, &request, &endpoint, negotiated).await }))
+                .await
+        }
         _ => Box::pin(watch::watch(server, &request, endpoint, negotiated)).await,
     }
 }

@@ -6,10 +6,10 @@
 
 use super::list_options::ListOptions;
 use super::watch_metrics::resource_labels;
-use crate::request::respond::with_late_defaults;
+use crate::request::respond::decode;
 use metrics::{Counter, counter};
 use pintle_cel::{ShardField, ShardSelector};
-use pintle_flowcontrol::cpu::check_slice;
+use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{Object, Str, Value};
 use pintle_resources::ResourceEndpoint;
@@ -22,6 +22,7 @@ use pintle_watchcache::{
 };
 use std::cell::Cell;
 use std::sync::Arc;
+use std::task::Poll;
 
 /// Selectors of a list or watch.
 #[derive(Clone, Debug)]
@@ -94,6 +95,18 @@ impl SelectionPredicate {
         fields.all(|field| matches!(field, "metadata.name" | "metadata.namespace"))
     }
 
+    /// Whether the selectors may have to decode an object. A filter can't wait, so its caller must then be able to get a
+    /// [`WorkPermit`].
+    pub(super) fn may_decode(&self) -> bool {
+        let is_known = |label: &str| {
+            matches!(label, "metadata.name" | "metadata.namespace")
+                || self.indexed.iter().any(|indexed| indexed.name == *self.member(label))
+        };
+        let reads_default_labels =
+            !self.labels.is_everything() && self.endpoint.resource.strategy.label_default().is_some();
+        reads_default_labels || !self.fields.requirements().iter().all(|required| is_known(&required.field))
+    }
+
     /// Whether the selectors match an object that need not be stored.
     pub(super) fn matches_object(&self, object: &Value) -> bool {
         let is_in_shard = self.shard().is_none_or(|shard| match shard.field() {
@@ -147,7 +160,7 @@ impl SelectionPredicate {
             return true;
         }
         if self.lacks_default_labels(entry) {
-            return self.decode(entry).is_none_or(|object| self.labels.matches_object(&object));
+            return self.read_decoded(entry, |object| self.labels.matches_object(object)).unwrap_or(true);
         }
 
         let labels = entry.labels();
@@ -226,11 +239,9 @@ impl SelectionPredicate {
             return Some(Str::new());
         };
 
-        let extract = || match self.decode(entry) {
-            Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
-            None => Arc::default(),
-        };
-        let texts = entry.field_texts(&self.fields_id, || with_late_defaults(&self.endpoint, extract));
+        let extract = |object: &Value| self.members().map(|member| self.text_in(object, member)).collect();
+        let texts =
+            entry.field_texts(&self.fields_id, || self.read_decoded(entry, extract).unwrap_or_default());
         texts.get(index).cloned()
     }
 
@@ -240,13 +251,15 @@ impl SelectionPredicate {
         versions.flat_map(|version| &version.selectable_fields).map(|selectable| &selectable.field)
     }
 
-    /// Decodes the object in the version in which its fields are read.
-    fn decode(&self, entry: &Entry) -> Option<Value> {
-        let resource = &self.endpoint.resource;
-        let storage = resource.storage.as_ref()?;
-        let bytes = entry.value().ok()?;
+    /// Reads the object in the version in which its fields are read; `None` if it can't be decoded.
+    fn read_decoded<T>(&self, entry: &Entry, read: impl FnOnce(&Value) -> T) -> Option<T> {
+        let Poll::Ready(mut permit) = WorkPermit::poll_acquire() else {
+            unreachable!("selectors that may decode run only on request threads");
+        };
         let version = field_version(&self.endpoint);
-        form::from_stored(resource, storage, version, bytes, entry.mod_revision().get()).ok()
+        let object =
+            decode(&mut permit, 0, &self.endpoint.resource, version, entry, entry.mod_revision()).ok()?;
+        Some(read(&object))
     }
 
     /// Text of a selectable field: from the kind's strategy, or from the field at this path.

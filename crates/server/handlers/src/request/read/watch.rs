@@ -6,10 +6,12 @@
 use super::conversion::ConvertingSelection;
 use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
-use super::watch_body::{WatchBody, WatchMemory};
+use super::watch_body::WatchBody;
 use super::watch_events::WatchEvents;
 use super::watch_gzip::GzipWatchBody;
+use super::watch_memory::WatchMemory;
 use super::watch_metrics::WatchMetrics;
+use super::watch_source::WatchSource;
 use crate::request::respond::{self, Format, Negotiated, ResponseEncoder, SchedulesItself};
 use crate::server::Server;
 use bytes::Bytes;
@@ -49,7 +51,8 @@ pub(super) async fn watch(
     let minimum = server.config.min_request_timeout;
     let timeout = options.timeout.unwrap_or_else(|| server.sources.spread(minimum, minimum));
     let format = negotiated.format;
-    let encoder = ResponseEncoder::new(&server, &endpoint, negotiated, query)?;
+    let encoder =
+        ResponseEncoder::new(&server, &endpoint, negotiated, query)?.for_read(&request.received.head);
 
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.storage.cache.resource(prefix);
@@ -58,6 +61,7 @@ pub(super) async fn watch(
     let start = start(&options)?;
     let listed = add_to_open_watches(&server, request, prefix, namespace, &selection);
 
+    let may_decode = selection.may_decode();
     let mut watch = WatchRequest::new(start).scope(indexed_scope(&endpoint, &selection, namespace));
     let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection)
         .map(|selection| selection.for_read(&encoder));
@@ -91,12 +95,13 @@ pub(super) async fn watch(
 
             let events = WatchEvents::new(watcher, encoder, &options, timeout, client, open, metrics)
                 .listed_as(listed)
-                .selected_by(converting_selection);
+                .selected_by(converting_selection, may_decode);
 
             let usage = &request.received.usage;
             let flow = usage.flow.get().expect("flow control comes before routing");
             let memory = WatchMemory::new(&request.received.head);
-            let body = WatchBody { events, memory, cpu: server.flows.cpu.body(flow, usage, true) };
+            let events = WatchSource::new(events, memory, server.flows.threads.of_current_request());
+            let body = WatchBody { events, cpu: server.flows.cpu.body(flow, usage, true) };
 
             is_compressed = body.events.is_listing() && may_compress(&server, &request.received.head);
             if is_compressed { Body::streamed(GzipWatchBody::new(body)) } else { Body::streamed(body) }

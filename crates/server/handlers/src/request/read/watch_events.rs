@@ -7,7 +7,7 @@ use crate::request::respond::ResponseEncoder;
 use crate::server::OpenWatch;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use pintle_flowcontrol::cpu::yield_while_busy;
+use pintle_flowcontrol::cpu::{WorkPermit, yield_while_busy};
 use pintle_meta::Status;
 use pintle_sources::Sources;
 use pintle_transport::ClientConnection;
@@ -39,8 +39,10 @@ pub(super) struct WatchEvents {
     _listed: Option<pintle_context::ListedWatch>,
     /// Selectors that the watcher can't apply, because they need a conversion webhook.
     selection: Option<Arc<ConvertingSelection>>,
-    /// Event whose object a webhook converts. It becomes `None` if it is not selected.
-    converting: Option<BoxFuture<'static, Result<Option<WatchEvent>, Status>>>,
+    /// Whether each step but that of a shared event needs a permit, because it may decode, convert or compute columns.
+    always_needs_permit: bool,
+    /// Event that waits for a permit, or for the webhook that converts its object. It becomes `None` if it is not selected.
+    unfinished: Option<BoxFuture<'static, Result<Option<WatchEvent>, Status>>>,
     /// What can happen between events.
     interrupts: Box<Interrupts>,
     /// Whether the bookmark after the initial events is still to be sent. The client has to request both.
@@ -92,11 +94,12 @@ impl WatchEvents {
         WatchEvents {
             watcher,
             format: encoder.event_format(true),
+            always_needs_permit: encoder.has_webhook() || encoder.is_table(),
             encoder: Box::new(encoder),
             metrics,
             _listed: None,
             selection: None,
-            converting: None,
+            unfinished: None,
             interrupts: Box::new(interrupts),
             is_listing: options.bookmarks && options.initial_events == Some(true),
             bookmarks: options.bookmarks,
@@ -111,9 +114,13 @@ impl WatchEvents {
         WatchEvents { _listed: Some(listed), ..self }
     }
 
-    /// Sends only the events that `selection` selects.
-    pub(super) fn selected_by(self, selection: Option<Arc<ConvertingSelection>>) -> WatchEvents {
-        WatchEvents { selection, ..self }
+    /// Sends only the events that `selection` selects. `may_decode` is about the filter of the watcher.
+    pub(super) fn selected_by(
+        self,
+        selection: Option<Arc<ConvertingSelection>>,
+        may_decode: bool,
+    ) -> WatchEvents {
+        WatchEvents { selection, always_needs_permit: self.always_needs_permit || may_decode, ..self }
     }
 
     /// Whether this is a streaming list whose initial events have not ended.
@@ -127,8 +134,8 @@ impl WatchEvents {
     /// [`poll_next`](Self::poll_next).
     pub(super) fn poll_shared(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         // The watcher knows neither what these selectors leave out, nor that its last event is not sent yet.
-        let needs_webhook = self.selection.is_some() || self.converting.is_some();
-        if needs_webhook || self.is_over || self.streak >= STREAK_MAX {
+        let is_unknown_to_watcher = self.selection.is_some() || self.unfinished.is_some();
+        if is_unknown_to_watcher || self.is_over || self.streak >= STREAK_MAX {
             return Poll::Ready(None);
         }
 
@@ -153,6 +160,9 @@ impl WatchEvents {
     /// Encodes the next event; `None` at the end.
     pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         while !self.is_over {
+            if self.always_needs_permit {
+                ready!(WorkPermit::poll_acquire());
+            }
             if self.streak >= STREAK_MAX {
                 self.streak = 0;
                 // A busy watch gets its bookmarks and its timeout, too.
@@ -164,14 +174,15 @@ impl WatchEvents {
                 return yield_while_busy(cx);
             }
 
-            if let Some(converting) = &mut self.converting {
+            if let Some(unfinished) = &mut self.unfinished {
                 // Nothing else is sent meanwhile: a bookmark would be newer than this event.
-                let converted = ready!(converting.as_mut().poll(cx));
-                self.converting = None;
+                let mut permit = ready!(WorkPermit::poll_acquire());
+                let converted = ready!(unfinished.as_mut().poll(cx));
+                self.unfinished = None;
                 self.streak += 1;
 
                 let bytes = match converted {
-                    Ok(Some(event)) => self.event(&event),
+                    Ok(Some(event)) => self.event(&mut permit, &event),
                     Ok(None) => continue,
                     Err(status) => self.error(&status),
                 };
@@ -183,12 +194,14 @@ impl WatchEvents {
                 Poll::Ready(Delivery::Event(event))
                     if self.selection.is_some() || self.encoder.has_webhook() =>
                 {
-                    self.converting = Some(self.convert(event));
+                    self.unfinished = Some(self.convert(event));
                     continue;
                 }
                 Poll::Ready(delivery) => {
-                    self.streak += 1;
-                    self.deliver(delivery)
+                    let bytes = self.deliver(delivery);
+                    // An unfinished event counts when it is sent. The end of a streak must not let a bookmark overtake it.
+                    self.streak += u8::from(self.unfinished.is_none());
+                    bytes
                 }
                 Poll::Pending => {
                     self.streak = 0;
@@ -241,7 +254,7 @@ impl WatchEvents {
 
     fn deliver(&mut self, delivery: Delivery) -> Option<Bytes> {
         let encoded = match delivery {
-            Delivery::Event(event) => return Some(self.event(&event)),
+            Delivery::Event(event) => return self.copy_or_put_off(event),
             Delivery::InitialEventsEnd(revision) if self.is_listing => {
                 self.is_listing = false;
                 self.metrics.listed();
@@ -260,15 +273,21 @@ impl WatchEvents {
         Some(encoded.unwrap_or_else(|status| self.error(&status)))
     }
 
-    fn event(&mut self, event: &WatchEvent) -> Bytes {
-        let encode = || self.encoder.event(event.kind, &event.entry, event.revision, self.is_first);
-        let encoded = if self.encoder.shares_events() {
-            self.watcher.encode_once(event, &self.format, encode)
-        } else {
-            encode()
+    /// Returns the event if it needs no permit. Otherwise it becomes the unfinished one.
+    fn copy_or_put_off(&mut self, event: WatchEvent) -> Option<Bytes> {
+        let copy = || self.encoder.copied_event(&event).ok_or(());
+        let Ok(bytes) = self.watcher.encode_once(&event, &self.format, copy) else {
+            self.unfinished = Some(Box::pin(std::future::ready(Ok(Some(event)))));
+            return None;
         };
 
-        match encoded {
+        self.metrics.event(event.revision, event.received, bytes.len());
+        Some(bytes)
+    }
+
+    fn event(&mut self, permit: &mut WorkPermit, event: &WatchEvent) -> Bytes {
+        let encode = || self.encoder.event(permit, event, self.is_first);
+        match self.watcher.encode_once(event, &self.format, encode) {
             Ok(bytes) => {
                 self.metrics.event(event.revision, event.received, bytes.len());
                 bytes

@@ -48,7 +48,7 @@ impl GzipWatchBody {
     /// Compresses the next batch of initial events.
     fn poll_deflated(&mut self, cx: &mut Context<'_>) -> Poll<NextPiece> {
         let GzipWatchBody { watch, stream, unsent, needs_yield, .. } = self;
-        let WatchBody { events, cpu, memory } = watch;
+        let WatchBody { events, cpu } = watch;
 
         let compress = |cx: &mut Context<'_>| {
             // A connection limits the turn of a stream by the bytes that it sends, and these may be very few.
@@ -56,11 +56,7 @@ impl GzipWatchBody {
                 return yield_while_busy(cx);
             }
 
-            let next_event = |cx: &mut Context<'_>| {
-                ready!(memory.poll_room(cx));
-                let event = ready!(events.poll_next(cx));
-                Poll::Ready(event.map(|event| memory.charged_if_larger(event, BATCH_MAX)))
-            };
+            let next_event = |cx: &mut Context<'_>| events.poll_next(cx);
             let Some(batch) = ready!(poll_batch(unsent, cx, next_event)) else { return Poll::Ready(None) };
 
             *needs_yield = true;
@@ -77,7 +73,7 @@ impl GzipWatchBody {
     fn poll_stored(&mut self, cx: &mut Context<'_>) -> Poll<NextPiece> {
         if self.unsent.is_empty() {
             let Some(event) = ready!(self.watch.poll_next(cx)) else { return Poll::Ready(None) };
-            self.unsent = self.watch.memory.charged_if_larger(event, STORED_MAX);
+            self.unsent = event;
         }
 
         let part = take_front(&mut self.unsent, STORED_MAX);

@@ -1,4 +1,4 @@
-//! Estimates of the memory that a request needs, and their reservation in the budget
+//! Reservations of the memory that a request needs in the budget
 //! (docs/operations/flow-control.md#memory).
 //!
 //! A reservation may fail only while the request has stored nothing: 429 tells the client to send it again.
@@ -11,8 +11,10 @@ use http::request::Parts;
 use http::{Method, header};
 use http_body::{Body as _, Frame, SizeHint};
 use pintle_context::{Received, RequestInfo};
-use pintle_flowcontrol::memory::{NoMemory, Part, RequestMemory};
+use pintle_flowcontrol::memory::{Part, RequestMemory};
 use pintle_meta::{Status, Value};
+use pintle_resources::no_memory_status;
+use pintle_resources::work_size::{self, COPIES};
 use pintle_transport::{Body, BodyError, ProxiedResponse, Response};
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
@@ -20,17 +22,6 @@ use std::task::{Context, Poll};
 
 /// Health checks. They are never rejected, and stay in the account of their connection.
 const HEALTH_CHECKS: [&str; 3] = ["/livez", "/readyz", "/healthz"];
-/// Copies of an object that a write keeps at once: as received, decoded, in a review for a webhook, encoded
-/// for storage, and in the response.
-const COPIES: usize = 6;
-/// Bytes that a value of a decoded object takes besides its text, with its copies and its managed fields.
-const VALUE_BYTES: usize = 128;
-/// Length up to which the values of an object are not counted, in bytes.
-const SMALL_OBJECT: usize = 4 * 1024;
-/// Bytes of an encoded small object for each of its values.
-const SMALL_OBJECT_BYTES_PER_VALUE: usize = 8;
-/// Bytes whose values are counted together. Their number fits in a `u8`.
-const COUNTED_AT_ONCE: usize = 128;
 /// Length up to which a response is neither streamed nor compressed, in bytes.
 const SMALL_RESPONSE: usize = 128 * 1024;
 /// Length up to which the charge of its connection covers a WebSocket message, in bytes.
@@ -69,35 +60,36 @@ pub(crate) fn reserve_memory(received: &Received) -> Result<(), Status> {
         let announced = received.body.size_hint().lower().min(super::BODY_MAX as u64) as usize;
         memory.admit(flow, Part::Body, memory.reserved(Part::Body).max(COPIES * announced))
     };
-    admitted.map_err(too_many_requests)
+    admitted.map_err(no_memory_status)
 }
 
 /// Reserves memory for a body of which `length` bytes have arrived.
 pub(super) fn reserve_for_bytes(memory: &RequestMemory, length: usize) -> Result<(), Status> {
-    memory.try_reserve(Part::Body, COPIES * length).map_err(too_many_requests)
+    memory.try_reserve(Part::Body, COPIES * length).map_err(no_memory_status)
 }
 
 /// Reserves memory for the decoding of a whole body.
 pub(super) fn reserve_for_decoding(memory: &RequestMemory, body: &[u8]) -> Result<(), Status> {
-    memory.try_reserve(Part::Body, decoded_size(body)).map_err(too_many_requests)
+    memory.try_reserve(Part::Body, work_size::of_encoded(body)).map_err(no_memory_status)
 }
 
-/// Reserves memory for a stored object that a write is about to decode: a small patch can be for a large
-/// object.
+/// Whether this is an update, patch or delete that has not read its object yet, and so may still be rejected.
+pub(crate) fn has_stored_nothing(head: &Parts, info: &RequestInfo) -> bool {
+    matches!(info.verb.as_str(), "update" | "patch" | "delete")
+        && memory_of(head).is_some_and(|memory| memory.reserved(Part::Objects) == 0)
+}
+
+/// Raises the reservation for the stored object of a request to `bytes`: a small patch can be for a large object.
 ///
 /// # Errors
-/// 429 if there is no room for the first object of an update, patch or delete.
-pub(crate) fn reserve_for_object(head: &Parts, info: &RequestInfo, stored: &[u8]) -> Result<(), Status> {
+/// 429 if there is no room, and the request `may_be_rejected`.
+pub(crate) fn reserve_for_object(head: &Parts, bytes: usize, may_be_rejected: bool) -> Result<(), Status> {
     let Some(memory) = memory_of(head) else { return Ok(()) };
-    let bytes = decoded_size(stored);
-    let reserved = memory.reserved(Part::Objects);
-
-    let has_stored_nothing = reserved == 0 && matches!(info.verb.as_str(), "update" | "patch" | "delete");
-    if has_stored_nothing {
-        return memory.try_reserve(Part::Objects, bytes).map_err(too_many_requests);
+    if may_be_rejected {
+        return memory.try_reserve(Part::Objects, bytes).map_err(no_memory_status);
     }
 
-    memory.set(Part::Objects, bytes.max(reserved));
+    memory.set(Part::Objects, bytes.max(memory.reserved(Part::Objects)));
     Ok(())
 }
 
@@ -107,7 +99,7 @@ pub(crate) fn reserve_for_object(head: &Parts, info: &RequestInfo, stored: &[u8]
 /// 429 if there is no room for them.
 pub(crate) fn reserve_for_values(head: &Parts, bytes: usize) -> Result<(), Status> {
     let Some(memory) = memory_of(head) else { return Ok(()) };
-    memory.try_reserve(Part::Objects, 3 * bytes).map_err(too_many_requests)
+    memory.try_reserve(Part::Objects, 3 * bytes).map_err(no_memory_status)
 }
 
 /// Reserves memory for the document that a write is about to admit. YAML aliases, copies in a JSON patch and
@@ -117,8 +109,8 @@ pub(crate) fn reserve_for_values(head: &Parts, bytes: usize) -> Result<(), Statu
 /// 429 if there is no room for it.
 pub(crate) fn reserve_for_document(head: &Parts, document: &Value) -> Result<(), Status> {
     let Some(memory) = memory_of(head) else { return Ok(()) };
-    let bytes = document_size(document).saturating_sub(memory.reserved(Part::Objects));
-    memory.try_reserve(Part::Body, bytes).map_err(too_many_requests)
+    let bytes = work_size::of_document(document).saturating_sub(memory.reserved(Part::Objects));
+    memory.try_reserve(Part::Body, bytes).map_err(no_memory_status)
 }
 
 /// Reserves the memory that a response keeps while its client reads it. It is not compressed yet.
@@ -145,7 +137,7 @@ pub(crate) fn reserve_for_response(head: &Parts, response: Response) -> Result<R
     let gzip = if head.headers.contains_key(header::ACCEPT_ENCODING) { GZIP_BYTES } else { 0 };
     let bytes = gzip + if is_whole { length } else { list_buffers(length) };
     if head.method == Method::GET && !is_health_check(head.uri.path()) {
-        memory.try_reserve(Part::Response, bytes).map_err(too_many_requests)?;
+        memory.try_reserve(Part::Response, bytes).map_err(no_memory_status)?;
     }
     memory.set(Part::Response, bytes);
 
@@ -164,54 +156,13 @@ pub(crate) fn reserve_for_message(memory: &RequestMemory, length: usize) -> Resu
     if length <= SMALL_MESSAGE {
         return Ok(());
     }
-    memory.try_reserve(Part::Response, 2 * length).map_err(too_many_requests)
+    memory.try_reserve(Part::Response, 2 * length).map_err(no_memory_status)
 }
 
 fn is_health_check(path: &str) -> bool {
     let is_below =
         |check| path.strip_prefix(check).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     HEALTH_CHECKS.into_iter().any(is_below)
-}
-
-fn too_many_requests(_: NoMemory) -> Status {
-    Status::too_many_requests("Too many requests, please try again later.", 1)
-}
-
-/// Memory for the work on an encoded object, in bytes. A megabyte may be one string or half a million values,
-/// so the bytes that can begin a value are counted: punctuation in JSON and YAML, tags and lengths in
-/// protobuf.
-fn decoded_size(encoded: &[u8]) -> usize {
-    let values = if encoded.len() <= SMALL_OBJECT {
-        encoded.len() / SMALL_OBJECT_BYTES_PER_VALUE
-    } else {
-        encoded.chunks(COUNTED_AT_ONCE).map(count_value_starts).sum()
-    };
-    COPIES * encoded.len() + VALUE_BYTES * values
-}
-
-fn count_value_starts(chunk: &[u8]) -> usize {
-    // Without branches, so that the compiler uses vector instructions.
-    let is_start =
-        |byte: u8| (byte < b' ') | (byte == b',') | (byte == b':') | (byte == b'[') | (byte == b'{');
-    let count: u8 = chunk.iter().map(|byte| u8::from(is_start(*byte))).sum();
-    count.into()
-}
-
-/// Like [`decoded_size`], for an object that is decoded.
-fn document_size(value: &Value) -> usize {
-    let contents = match value {
-        Value::String(text) | Value::Number(text) => COPIES * text.len(),
-        Value::Lossy(lossy) => COPIES * lossy.text().len(),
-        Value::List(items) => items.iter().map(document_size).sum(),
-        Value::Map(members) if let Some(json) = members.as_json().or(members.raw_json()) => {
-            decoded_size(json)
-        }
-        Value::Map(members) => {
-            members.iter().map(|(name, member)| COPIES * name.len() + document_size(member)).sum()
-        }
-        Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 0,
-    };
-    VALUE_BYTES + contents
 }
 
 /// A piece grows by doubling, and the previous one may still wait for the client.
@@ -259,15 +210,6 @@ impl http_body::Body for StreamedList {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn many_small_values_cost_more_than_one_string() {
-        const LENGTH: usize = 30_000;
-        assert_eq!(decoded_size(&[b'x'; LENGTH]), COPIES * LENGTH);
-        for value in [&b"{},"[..], b"0,", b"- a\n", b"\x12\x00"] {
-            assert!(decoded_size(&value.repeat(LENGTH / value.len())) > 32 * LENGTH, "{value:?}");
-        }
-    }
 
     #[test]
     fn only_health_checks_are_exempt() {

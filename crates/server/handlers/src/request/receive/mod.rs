@@ -6,8 +6,8 @@ mod memory;
 
 pub(crate) use content_type::content_type;
 pub(crate) use memory::{
-    memory_of, reserve_for_document, reserve_for_message, reserve_for_object, reserve_for_response,
-    reserve_for_values, reserve_memory,
+    has_stored_nothing, memory_of, reserve_for_document, reserve_for_message, reserve_for_object,
+    reserve_for_response, reserve_for_values, reserve_memory,
 };
 
 use crate::request::respond;

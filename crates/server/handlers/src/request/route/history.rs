@@ -1,7 +1,7 @@
 //! `/debug/history`, for `pintle history`, `undelete` and `revert`, and for `/ui`. The crate `history` makes the
 //! reports. The right to this path shows nothing by itself: each object also needs the right to read it.
 
-use crate::request::receive::reserve_for_values;
+use crate::request::receive::{reserve_for_object, reserve_for_values};
 use crate::server::Server;
 use pintle_archive::Reader;
 use pintle_auth::{Attributes, Authorized, Decision};
@@ -137,7 +137,9 @@ impl ServerHost<'_> {
         let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
 
         let stored = to_json(object).into();
-        let readable = self.server.apis.conversions.stored(resource, endpoint.version(), stored).await?;
+        let reserve = |bytes| reserve_for_object(self.head, bytes, true);
+        let readable =
+            self.server.apis.conversions.stored(resource, endpoint.version(), stored, reserve).await?;
         form::from_stored(resource, storage, endpoint.version(), &readable, 1)
             .map_err(|error| stored_status(&error))
     }

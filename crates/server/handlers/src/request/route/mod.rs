@@ -47,8 +47,8 @@ const OBJECT_VERBS: [Verb; 4] = [Verb::Get, Verb::Update, Verb::Patch, Verb::Del
 /// Length up to which the path and query of a list or watch are too short for expensive selectors, in bytes.
 const SHORT_TARGET: usize = 512;
 
-/// Whether a request is a health check, or reads built-in objects as they are stored, like a kubelet. A client can't
-/// make the steps of such a request long. All other requests run on request threads.
+/// Whether a request is a health check, or reads built-in objects as they are stored, like a kubelet. Such a request starts on
+/// a worker, and leaves it only if it needs a permit after all. All other requests run on request threads.
 pub(super) fn is_plain_read(server: &Server, received: &Received) -> bool {
     let info = &received.info;
     if !info.is_resource {

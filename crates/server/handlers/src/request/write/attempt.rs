@@ -213,9 +213,7 @@ where
 {
     yield_to_cohort().await;
 
-    // A dry run has no transaction that would find a cached object outdated.
-    let mut live = if is_dry_run { live::get_stored(ctx, name).await? } else { live::get(ctx, name).await? };
-
+    let mut live = live::get_for_first_attempt(ctx, name, is_dry_run).await?;
     loop {
         let version = live.as_ref().map(LiveObject::version);
         live = match attempt(live).await {

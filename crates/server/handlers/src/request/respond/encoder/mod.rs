@@ -2,7 +2,7 @@
 //! partial metadata or table rows.
 //!
 //! Whole objects in compact JSON and in protobuf mostly come from their stored bytes, without decoding.
-//! Everything else is decoded first. All lists are encoded while they are sent.
+//! Everything else is decoded first, which needs a [`WorkPermit`]. All lists are encoded while they are sent.
 
 mod json;
 mod objects;
@@ -14,19 +14,22 @@ mod type_errors;
 
 use super::document;
 use super::negotiate::{As, Format, Negotiated};
+use crate::request::receive::memory_of;
 use crate::server::Server;
 use bytes::Bytes;
+use http::request::Parts;
 use objects::Objects;
 use pintle_context::Query;
-use pintle_flowcontrol::cpu::run_long_step;
+use pintle_flowcontrol::cpu::WorkPermit;
+use pintle_flowcontrol::memory::RequestMemory;
 use pintle_meta::{KubernetesVersion, List, Map, Object, Status, Str, Value};
-use pintle_resources::{ResourceEndpoint, undecodable_status};
-use pintle_schema::resource::View;
+use pintle_resources::{Conversions, ResourceEndpoint, undecodable_status, work_size};
+use pintle_schema::resource::{Resource, Version, View};
 use pintle_schema::table::{self, IncludeObject};
 use pintle_schema::{form, partial, serve};
 use pintle_storage::Revision;
 use pintle_transport::{Response, response};
-use pintle_watchcache::{Entry, EventFormat, EventKind, ListReader};
+use pintle_watchcache::{Entry, EventFormat, ListReader, WatchEvent};
 use shared::{SharedForm, event_type};
 use std::sync::Arc;
 
@@ -40,6 +43,8 @@ pub(crate) struct ResponseEncoder {
     group_version: Str,
     /// Name of the object that the table of a list marks as the default.
     default_name: Option<Str>,
+    /// Pays for what a conversion webhook gets and returns. A write has none, because it can no longer be rejected.
+    payer: Option<Arc<RequestMemory>>,
 }
 
 /// One page of a list.
@@ -47,6 +52,8 @@ pub(crate) struct ResponseEncoder {
 pub(crate) struct ListPage {
     /// Objects of the page, in the order of their keys.
     pub objects: ListReader,
+    /// Whether their selectors may have to decode them.
+    pub selection_decodes: bool,
     /// Revision of the list, and how it continues.
     pub meta: ListMeta,
 }
@@ -91,25 +98,47 @@ impl ResponseEncoder {
             include,
             group_version: endpoint.version().kind.api_version(),
             default_name: None,
+            payer: None,
         })
+    }
+
+    /// The encoder of the get, list or watch with this head.
+    pub(crate) fn for_read(mut self, head: &Parts) -> ResponseEncoder {
+        if self.has_webhook() {
+            self.payer = memory_of(head);
+        }
+        self
+    }
+
+    /// The conversion webhooks, at the cost of this request.
+    pub(crate) fn conversions(&self) -> Conversions {
+        self.server.apis.conversions.paid_by(self.payer.clone())
     }
 
     /// Response with a cached object.
     ///
     /// # Errors
     /// 500 if the stored bytes can't be decoded, 406 for a representation that only lists have.
-    pub(crate) fn entry(&self, code: u16, entry: &Entry) -> Result<Response, Status> {
-        let form = match self.shared_form() {
-            Some(form) if *self.endpoint.view() == View::Whole => form,
-            _ => {
-                let object = self.value(entry, entry.mod_revision())?;
-                self.endpoint.check_document(&object)?;
-                return self.object(code, self.endpoint.document_of(object));
-            }
-        };
+    pub(crate) async fn entry(self, entry: Arc<Entry>) -> Result<Response, Status> {
+        let content_type = self.negotiated.format.content_type();
+        let form = self.shared_form().filter(|_| *self.endpoint.view() == View::Whole);
+        if let Some(body) = form.and_then(|form| self.copied_body(form, &entry)) {
+            return Ok(response::bytes(200, content_type, body));
+        }
 
-        let body = self.body(form, entry)?;
-        Ok(response::bytes(code, self.negotiated.format.content_type(), body))
+        let threads = self.server.flows.threads.of_current_request();
+        let decoded = async move {
+            let permit = &mut WorkPermit::acquire().await;
+            if let Some(form) = form {
+                let object = self.encoded(permit, form, &entry, entry.mod_revision())?;
+                return Ok(response::bytes(200, content_type, form.body(object)));
+            }
+
+            let object = self.value(permit, &entry, entry.mod_revision())?;
+            self.endpoint.check_document(&object)?;
+            self.object(200, self.endpoint.document_of(object))
+        };
+        threads.run(Box::pin(decoded)).await
     }
 
     /// Response with a copy of the message that a write has stored. `None` if the client gets anything else
@@ -147,16 +176,12 @@ impl ResponseEncoder {
 
     /// One converted entry for each stored one. The futures are boxed, because this one is a part of every read.
     async fn convert(&self, stored: Vec<Arc<Entry>>) -> Result<Vec<Arc<Entry>>, Status> {
-        let ResponseEncoder { server, endpoint, .. } = self;
+        let endpoint = &self.endpoint;
+        let conversions = self.conversions();
         if self.is_metadata_only() {
-            return Ok(Box::pin(server.apis.conversions.metadata(
-                &endpoint.resource,
-                endpoint.version(),
-                stored,
-            ))
-            .await);
+            return Box::pin(conversions.metadata(&endpoint.resource, endpoint.version(), stored)).await;
         }
-        Box::pin(server.apis.conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
+        Box::pin(conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
     }
 
     /// Response with an object.
@@ -183,7 +208,9 @@ impl ResponseEncoder {
     /// If one of the first objects can't be read, 500 if a webhook fails to convert any of them, and 406 for
     /// a representation that only objects have.
     pub(crate) async fn list(self, listed: ListPage) -> Result<Response, Status> {
-        self.list_of(Objects::Read(Box::new(listed.objects)), listed.meta.to_value()).await
+        let objects =
+            Objects::Read { reader: Box::new(listed.objects), selection_decodes: listed.selection_decodes };
+        self.list_of(objects, listed.meta.to_value()).await
     }
 
     /// Response with a list of objects that are not stored.
@@ -237,10 +264,9 @@ impl ResponseEncoder {
         })
     }
 
-    /// Nobody is charged for a shared event that a client leaves unread. Tables with whole objects have several formats, so
-    /// they would multiply that memory.
-    pub(crate) fn shares_events(&self) -> bool {
-        self.include != IncludeObject::Object
+    /// Whether the client gets tables. Even a bookmark then has a cell for each column, and a CRD can have thousands.
+    pub(crate) fn is_table(&self) -> bool {
+        matches!(self.negotiated.shape, As::Table(_))
     }
 
     /// Everything that [`event`](Self::event) reads of the request. Watches with the same format share their events.
@@ -262,27 +288,33 @@ impl ResponseEncoder {
         }
     }
 
-    /// Encodes a watch event for `entry` at `revision`. `first`: it is the first event of the watch.
+    /// Encodes a watch event without decoding its object; `None` if that is not possible.
+    pub(crate) fn copied_event(&self, event: &WatchEvent) -> Option<Bytes> {
+        if self.negotiated.shape != As::Object {
+            return None;
+        }
+        let form = self.event_form();
+        Some(form.event(event_type(event.kind), &self.copied(form, &event.entry, event.revision)?))
+    }
+
+    /// Encodes any watch event. `first`: it is the first event of the watch.
     ///
     /// # Errors
     /// 500 if the stored bytes can't be decoded.
     pub(crate) fn event(
         &self,
-        kind: EventKind,
-        entry: &Entry,
-        revision: Revision,
+        permit: &mut WorkPermit,
+        event: &WatchEvent,
         first: bool,
     ) -> Result<Bytes, Status> {
         let form = self.event_form();
-        if self.negotiated.shape == As::Object {
-            return Ok(form.event(event_type(kind), &self.encoded(form, entry, revision)?));
-        }
-
-        with_late_defaults(&self.endpoint, || {
-            let value = self.value(entry, revision)?;
-            let document = form.encode(&self.event_document(&value, first), self.release())?;
-            Ok(form.event(event_type(kind), &document))
-        })
+        let document = if self.negotiated.shape == As::Object {
+            self.encoded(permit, form, &event.entry, event.revision)?
+        } else {
+            let value = self.value(permit, &event.entry, event.revision)?;
+            form.encode(&self.event_document(&value, first), self.release())?
+        };
+        Ok(form.event(event_type(event.kind), &document))
     }
 
     /// Encodes a bookmark event.
@@ -342,12 +374,11 @@ impl ResponseEncoder {
         ])
     }
 
-    fn value(&self, entry: &Entry, revision: Revision) -> Result<Value, Status> {
-        let bytes = entry.value().map_err(Status::internal)?;
-        let resource = &self.endpoint.resource;
-        let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
-        form::from_stored(resource, storage, self.endpoint.version(), bytes, revision.get())
-            .map_err(|error| undecodable_status(entry.key(), &error))
+    fn value(&self, permit: &mut WorkPermit, entry: &Entry, revision: Revision) -> Result<Value, Status> {
+        let is_indented = self.negotiated.pretty || self.negotiated.format == Format::Yaml;
+        let indentation =
+            if is_indented { entry.value().map_or(0, |stored| work_size::of_indentation(stored)) } else { 0 };
+        decode(permit, indentation, &self.endpoint.resource, self.endpoint.version(), entry, revision)
     }
 
     fn partial(&self, object: &Value, version: &str) -> Value {
@@ -355,15 +386,6 @@ impl ResponseEncoder {
     }
 
     fn row(&self, object: &Value) -> Value {
-        // A CRD can have thousands of columns, each of which searches the whole object. The body of a list or a watch
-        // runs on a worker, whose sockets and timers must not wait for that.
-        if self.endpoint.resource.is_custom() {
-            return run_long_step(|| self.compute_row(object));
-        }
-        self.compute_row(object)
-    }
-
-    fn compute_row(&self, object: &Value) -> Value {
         let now = self.server.sources.unix_seconds();
         let version = match &self.negotiated.shape {
             As::Table(version) => version,
@@ -409,13 +431,25 @@ impl ListMeta {
     }
 }
 
-/// Runs a step that decodes a stored object in the body of a list or a watch. Its work usually follows from the stored
-/// size. But a CRD may have got defaults since the object was stored, and they can turn a few kilobytes into 32 MiB.
-pub(crate) fn with_late_defaults<T>(endpoint: &ResourceEndpoint, step: impl FnOnce() -> T) -> T {
-    let resource = &endpoint.resource;
-    let may_grow =
-        resource.is_custom() && resource.versions.iter().any(|version| version.schema.has_defaults());
-    if may_grow { run_long_step(step) } else { step() }
+/// The only way in which a get, list or watch decodes a stored object. The permit holds the memory for the object, its
+/// encoding and `further_bytes`, so keep it until the object is dropped.
+///
+/// # Errors
+/// 500 if the stored bytes can't be decoded.
+pub(crate) fn decode(
+    permit: &mut WorkPermit,
+    further_bytes: usize,
+    resource: &Resource,
+    version: &Version,
+    entry: &Entry,
+    revision: Revision,
+) -> Result<Value, Status> {
+    let bytes = entry.value().map_err(Status::internal)?;
+    let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+
+    permit.reserve(work_size::of_stored(resource, bytes) + further_bytes);
+    form::from_stored(resource, storage, version, bytes, revision.get())
+        .map_err(|error| undecodable_status(entry.key(), &error))
 }
 
 /// List of custom objects, with its members sorted by name.

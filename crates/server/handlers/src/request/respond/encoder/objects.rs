@@ -2,9 +2,10 @@
 
 use super::ResponseEncoder;
 use crate::request::respond::As;
-use pintle_flowcontrol::cpu::check_slice;
+use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
+use pintle_flowcontrol::memory::Part;
 use pintle_meta::{Object as _, Status, Str, Value};
-use pintle_resources::cache_status;
+use pintle_resources::{cache_status, no_memory_status};
 use pintle_watchcache::{Entry, ListReader};
 use std::sync::Arc;
 use std::vec;
@@ -12,15 +13,17 @@ use tokio::task::coop::consume_budget;
 
 /// Number of objects that a webhook gets at once.
 const BATCH_OBJECTS: usize = 500;
-/// Bytes of the objects that a webhook gets at once. The last object may exceed this. The response has a
-/// limit of 3 MiB.
+/// Bytes of the objects that a webhook gets at once. The last object may exceed this.
 const BATCH_BYTES: usize = 1024 * 1024;
+
+/// Factor up to which a conversion may enlarge objects without a reservation.
+const USUAL_GROWTH: usize = 2;
 
 /// Iterator over the objects of a list. A clone continues at the same position.
 #[derive(Clone, Debug)]
 pub(super) enum Objects {
     /// Stored objects, in the order of their keys.
-    Read(Box<ListReader>),
+    Read { reader: Box<ListReader>, selection_decodes: bool },
     /// Stored objects that were converted or sorted.
     Collected(vec::IntoIter<Arc<Entry>>),
     /// Objects that are not stored.
@@ -43,7 +46,10 @@ impl Objects {
         check_slice();
         let next = match self {
             // The reader yields by itself.
-            Objects::Read(reader) => {
+            Objects::Read { reader, selection_decodes } => {
+                if *selection_decodes {
+                    WorkPermit::acquire().await;
+                }
                 return Ok(reader.next().await.map_err(cache_status)?.map(Object::Stored));
             }
             Objects::Collected(entries) => entries.next().map(Object::Stored),
@@ -66,36 +72,58 @@ async fn next_batch(reader: &mut ListReader) -> Result<Vec<Arc<Entry>>, Status> 
     Ok(batch)
 }
 
+fn size_of_all(entries: &[Arc<Entry>]) -> usize {
+    entries.iter().map(|entry| entry.size()).sum()
+}
+
 impl ResponseEncoder {
     /// The objects, converted if a webhook has to do that. It converts all of them before the response
     /// begins, so that its failure becomes the status.
     pub(super) async fn converted(&self, objects: Objects) -> Result<Objects, Status> {
         let mut reader = match objects {
-            Objects::Read(reader) if self.has_webhook() => reader,
+            Objects::Read { reader, .. } if self.has_webhook() => reader,
             other => return Ok(other),
         };
 
         let mut converted = Vec::new();
+        let mut growth = 0;
         loop {
             let batch = next_batch(&mut reader).await?;
             if batch.is_empty() {
                 return Ok(Objects::Collected(converted.into_iter()));
             }
 
-            converted.extend(self.convert(batch).await?);
+            let stored_size = size_of_all(&batch);
+            let batch = self.convert(batch).await?;
+            growth += size_of_all(&batch).saturating_sub(USUAL_GROWTH * stored_size);
+            self.reserve_for_growth(growth)?;
+            converted.extend(batch);
         }
+    }
+
+    /// Converted objects are shared, and stay in memory like the stored ones. But defaults or the webhook can make them any
+    /// number of times as large.
+    fn reserve_for_growth(&self, bytes: usize) -> Result<(), Status> {
+        let Some(payer) = &self.payer else { return Ok(()) };
+        if bytes > self.server.flows.memory.capacity() / 2 {
+            let text = "the converted objects don't fit in memory; list fewer at a time with `limit`, or raise the server's memory limit";
+            return Err(Status::too_many_requests(text, 1));
+        }
+        payer.try_reserve(Part::Body, bytes).map_err(no_memory_status)
     }
 
     /// Sorts the objects for the response. Only tables of some kinds are not in the order of keys.
     pub(super) async fn in_order(&self, objects: Objects) -> Result<Objects, Status> {
-        if !matches!(self.negotiated.shape, As::Table(_)) {
+        if !self.is_table() {
             return Ok(objects);
         }
 
         let mut ahead = objects.clone();
         let mut sorted = Vec::new();
         while let Some(object) = ahead.next().await? {
-            let order = self.endpoint.resource.strategy.row_order(&self.object_value(object.clone())?);
+            let permit = &mut WorkPermit::acquire().await;
+            let order =
+                self.endpoint.resource.strategy.row_order(&self.object_value(permit, object.clone())?);
             match object {
                 // 0 means that the kind does not sort its rows.
                 Object::Stored(entry) if order != 0 => sorted.push((order, entry)),
@@ -119,7 +147,8 @@ impl ResponseEncoder {
         let mut highest = None;
         let mut name = None;
         while let Some(object) = ahead.next().await? {
-            let object = self.object_value(object)?;
+            let permit = &mut WorkPermit::acquire().await;
+            let object = self.object_value(permit, object)?;
             let rank = rank_of(&object);
             if rank > highest {
                 highest = rank;
@@ -130,9 +159,9 @@ impl ResponseEncoder {
     }
 
     /// The object in the endpoint's version.
-    pub(super) fn object_value(&self, object: Object) -> Result<Value, Status> {
+    pub(super) fn object_value(&self, permit: &mut WorkPermit, object: Object) -> Result<Value, Status> {
         match object {
-            Object::Stored(entry) => self.value(&entry, entry.mod_revision()),
+            Object::Stored(entry) => self.value(permit, &entry, entry.mod_revision()),
             Object::Made(value) => Ok(value),
         }
     }

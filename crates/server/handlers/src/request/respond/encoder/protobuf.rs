@@ -5,6 +5,7 @@ use super::streamed_list::{self, Items};
 use super::{ResponseEncoder, SharedForm};
 use crate::request::respond::{self, Format};
 use bytes::Bytes;
+use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::{Status, Value};
 use pintle_schema::protobuf::wire::{ReverseWriter, put_text, text_len};
 use pintle_schema::protobuf::{self, Envelope};
@@ -49,7 +50,14 @@ impl ResponseEncoder {
             }
             let Some(object) = objects.next().await? else { break };
 
-            let (item, item_length) = self.measured(object)?;
+            let stored_length = self.message_as_stored(&object).map(|message| message.encoded_len());
+            let (item_length, item) = match stored_length {
+                Some(length) => (length, Item::Object(object)),
+                None => {
+                    let message = self.encoded_message(object).await?;
+                    (message.len(), Item::Encoded(message))
+                }
+            };
             length += text_len(field, item_length);
             if rest.is_none() {
                 kept_bytes += item_length;
@@ -65,36 +73,9 @@ impl ResponseEncoder {
         let head = head.finish().map_err(internal)?.to_vec();
         let tail = [after, protobuf::END].concat();
 
+        let threads = self.server.flows.threads.of_current_request();
         let items = ProtobufItems { encoder: self, kept, rest, field, length, tail };
-        streamed_list::respond(Format::Protobuf.content_type(), head, items).await
-    }
-
-    /// The item of an object, and the length of its message.
-    fn measured(&self, object: Object) -> Result<(Item, usize), Status> {
-        if let Some(length) = self.message_as_stored(&object).map(|message| message.encoded_len()) {
-            return Ok((Item::Object(object), length));
-        }
-
-        let message = self.encoded_message(object)?;
-        let length = message.len();
-        Ok((Item::Encoded(message), length))
-    }
-
-    /// Appends an item as this field of a list.
-    fn put_item(&self, field: u32, item: Item, out: &mut Vec<u8>) -> Result<(), Status> {
-        let message = match item {
-            Item::Object(object) => {
-                if let Some(message) = self.message_as_stored(&object) {
-                    message.put_field(field, out);
-                    return Ok(());
-                }
-                self.encoded_message(object)?
-            }
-            Item::Encoded(message) => message,
-        };
-
-        put_text(field, &message, out);
-        Ok(())
+        streamed_list::respond(Format::Protobuf.content_type(), head, items, threads).await
     }
 
     /// The message of an object, if it can be copied from its stored bytes.
@@ -106,15 +87,16 @@ impl ResponseEncoder {
     }
 
     /// The message of any other object, without its envelope.
-    fn encoded_message(&self, object: Object) -> Result<Bytes, Status> {
+    async fn encoded_message(&self, object: Object) -> Result<Bytes, Status> {
+        let permit = &mut WorkPermit::acquire().await;
         let envelope = match (object, self.shared_form()) {
             (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
-                self.encoded(form, &entry, entry.mod_revision())?
+                self.encoded(permit, form, &entry, entry.mod_revision())?
             }
-            (object, _) => super::with_late_defaults(&self.endpoint, || {
-                let object = self.object_value(object)?;
-                respond::enveloped(&self.shaped(object)?, self.release())
-            })?,
+            (object, _) => {
+                let object = self.object_value(permit, object)?;
+                respond::enveloped(&self.shaped(object)?, self.release())?
+            }
         };
 
         let message = Envelope::read(&envelope).map_err(internal)?.raw;
@@ -171,7 +153,16 @@ impl Items for ProtobufItems {
         };
 
         let start = out.len();
-        self.encoder.put_item(self.field, item, out)?;
+        match item {
+            Item::Object(object) => {
+                if let Some(message) = self.encoder.message_as_stored(&object) {
+                    message.put_field(self.field, out);
+                } else {
+                    put_text(self.field, &self.encoder.encoded_message(object).await?, out);
+                }
+            }
+            Item::Encoded(message) => put_text(self.field, &message, out),
+        }
         self.length = self.length.checked_sub(out.len() - start).ok_or_else(length_changed)?;
         Ok(true)
     }

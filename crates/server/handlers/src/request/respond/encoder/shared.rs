@@ -1,9 +1,10 @@
 //! Whole objects in compact JSON and in protobuf. Most are copied from their stored bytes. The others are printed
 //! from them or decoded, and their encodings cached for all clients.
 
-use super::{ResponseEncoder, json, protobuf, with_late_defaults};
+use super::{ResponseEncoder, json, protobuf};
 use crate::request::respond::{self, As, Format};
 use bytes::Bytes;
+use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::value::to_json;
 use pintle_meta::{KubernetesVersion, Status, Value};
 use pintle_schema::protobuf::MAGIC;
@@ -29,7 +30,7 @@ impl SharedForm {
     }
 
     /// Response body with an object in this form.
-    fn body(self, object: Bytes) -> Bytes {
+    pub(super) fn body(self, object: Bytes) -> Bytes {
         match self {
             SharedForm::Json => [&object, json::LINE_END].concat().into(),
             SharedForm::Protobuf => object,
@@ -72,40 +73,30 @@ impl ResponseEncoder {
         }
     }
 
-    /// Encodes an object.
-    pub(super) fn encoded(
-        &self,
-        form: SharedForm,
-        entry: &Entry,
-        revision: Revision,
-    ) -> Result<Bytes, Status> {
+    /// Encodes an object without decoding it; `None` if that is not possible.
+    pub(super) fn copied(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<Bytes> {
         if let Some(cached) = self.cached(form, entry, revision) {
-            return Ok(cached);
+            return Some(cached);
         }
 
-        let as_stored = self.stored(entry, revision).and_then(|stored| match form {
+        let stored = self.stored(entry, revision)?;
+        match form {
             SharedForm::Json => stored.to_json().map(Bytes::from),
             SharedForm::Protobuf => stored.message().map(|message| message.enveloped()),
-        });
-        match as_stored {
-            Some(encoded) => Ok(encoded),
-            None => self.decoded_and_encoded(form, entry, revision),
         }
     }
 
-    /// Response body with one object.
-    pub(super) fn body(&self, form: SharedForm, entry: &Entry) -> Result<Bytes, Status> {
+    /// Response body with one object; `None` if the object has to be decoded.
+    pub(super) fn copied_body(&self, form: SharedForm, entry: &Entry) -> Option<Bytes> {
         let revision = entry.mod_revision();
         if form == SharedForm::Protobuf {
-            return self.encoded(form, entry, revision);
+            return self.copied(form, entry, revision);
         }
         if let Some(body) = self.cached_body(form, entry, revision) {
-            return Ok(body);
+            return Some(body);
         }
 
-        let Some(mut body) = self.stored(entry, revision).and_then(|stored| stored.to_json()) else {
-            return Ok(form.body(self.decoded_and_encoded(form, entry, revision)?));
-        };
+        let mut body = self.stored(entry, revision)?.to_json()?;
         body.extend_from_slice(json::LINE_END);
 
         // An object that is read once is mostly about to be updated.
@@ -114,21 +105,22 @@ impl ResponseEncoder {
         {
             self.server.storage.cache.encodings().offer(key, &[body.as_slice()]);
         }
-        Ok(Bytes::from(body))
+        Some(Bytes::from(body))
     }
 
-    /// Appends an object as an item of a list in compact JSON.
-    pub(super) fn put_json_item(&self, entry: &Entry, out: &mut Vec<u8>) -> Result<(), Status> {
-        let revision = entry.mod_revision();
-        let object = match self.cached(SharedForm::Json, entry, revision) {
-            Some(cached) => cached,
-            None if self.put_stored_item(entry, out).is_some() => return Ok(()),
-            None => self.decoded_and_encoded(SharedForm::Json, entry, revision)?,
+    /// Appends an object as an item of a list in compact JSON. Appends nothing if the object has to be decoded.
+    pub(super) fn copy_json_item(&self, entry: &Entry, out: &mut Vec<u8>) -> Option<()> {
+        let Some(cached) = self.cached(SharedForm::Json, entry, entry.mod_revision()) else {
+            return self.put_stored_item(entry, out);
         };
+        self.put_json_item(&cached, out);
+        Some(())
+    }
 
+    /// Appends the compact JSON of an object as an item of a list.
+    pub(super) fn put_json_item(&self, object: &[u8], out: &mut Vec<u8>) {
         out.push(b'{');
         out.extend_from_slice(&object[self.omitted_prefix_len().min(object.len())..]);
-        Ok(())
     }
 
     /// Appends an item that is made from the stored bytes. Appends nothing if the object has to be decoded.
@@ -176,16 +168,20 @@ impl ResponseEncoder {
         })
     }
 
-    /// Decodes and encodes an object. The encoding is cached, unless it can be copied from the stored bytes.
-    fn decoded_and_encoded(
+    /// Encodes any object. If it has to be decoded, its encoding is cached, unless later reads can copy the stored bytes.
+    pub(super) fn encoded(
         &self,
+        permit: &mut WorkPermit,
         form: SharedForm,
         entry: &Entry,
         revision: Revision,
     ) -> Result<Bytes, Status> {
-        let made = with_late_defaults(&self.endpoint, || {
-            form.encode(&self.value(entry, revision)?, self.release())
-        })?;
+        // Another request may have done the work while this one waited for its permit.
+        if let Some(copied) = self.copied(form, entry, revision) {
+            return Ok(copied);
+        }
+
+        let made = form.encode(&self.value(permit, entry, revision)?, self.release())?;
         let can_be_copied = form == SharedForm::Json
             && self.stored(entry, revision).is_some_and(|stored| stored.compare_with_decoded(&made));
         if !can_be_copied && let Some(key) = self.key(form, entry, revision) {

@@ -6,6 +6,7 @@ use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use http::{HeaderValue, header};
 use http_body::{Frame, SizeHint};
+use pintle_flowcontrol::cpu::ThreadsOfRequest;
 use pintle_meta::Status;
 use pintle_transport::{Body, BodyError, Response};
 use std::pin::Pin;
@@ -28,7 +29,7 @@ pub(super) trait Items: Send + 'static {
     fn add_next(&mut self, out: &mut Vec<u8>) -> impl Future<Output = Result<bool, Status>> + Send;
 }
 
-/// Response with a list that begins with `head`.
+/// Response with a list that begins with `head`. A later piece moves to `threads` if one of its items needs that.
 ///
 /// # Errors
 /// If one of the first objects can't be read. A later error aborts the response.
@@ -36,6 +37,7 @@ pub(super) async fn respond<I: Items>(
     content_type: &'static str,
     head: Vec<u8>,
     mut items: I,
+    threads: ThreadsOfRequest,
 ) -> Result<Response, Status> {
     let mut first = head;
     let mut more = true;
@@ -44,7 +46,7 @@ pub(super) async fn respond<I: Items>(
     }
 
     let body: Body = if more {
-        Body::streamed(StreamedBody::new(first, items))
+        Body::streamed(StreamedBody::new(first, items, threads))
     } else {
         pintle_transport::response::whole(first)
     };
@@ -71,8 +73,9 @@ struct Piece {
 }
 
 impl StreamedBody {
-    fn new(first: Vec<u8>, items: impl Items) -> StreamedBody {
-        let rest = stream::unfold(Some(items), next_piece).boxed();
+    fn new(first: Vec<u8>, items: impl Items, threads: ThreadsOfRequest) -> StreamedBody {
+        let step = move |items| threads.clone().run(Box::pin(next_piece(items)));
+        let rest = stream::unfold(Some(items), step).boxed();
         StreamedBody { min_length: first.len() as u64, piece: Bytes::from(first), rest, more: true }
     }
 }
@@ -176,7 +179,13 @@ mod tests {
     }
 
     async fn response_for(left: usize, broken: Option<usize>) -> Result<Response, Status> {
-        respond("text/x", b"[".to_vec(), Plain { left, broken, ..Plain::default() }).await
+        respond(
+            "text/x",
+            b"[".to_vec(),
+            Plain { left, broken, ..Plain::default() },
+            ThreadsOfRequest::default(),
+        )
+        .await
     }
 
     #[tokio::test]
@@ -200,7 +209,8 @@ mod tests {
     async fn items_are_encoded_only_as_fast_as_the_client_reads() {
         let encoded = Arc::new(AtomicUsize::new(0));
         let items = Plain { left: 5000, encoded: Arc::clone(&encoded), ..Plain::default() };
-        let mut body = respond("text/x", Vec::new(), items).await.unwrap().into_body();
+        let mut body =
+            respond("text/x", Vec::new(), items, ThreadsOfRequest::default()).await.unwrap().into_body();
 
         let mut taken = 0;
         while let Some(frame) = body.frame().await {

@@ -2,8 +2,9 @@
 
 use super::objects::{Object, Objects};
 use super::streamed_list::{self, Items};
-use super::{ResponseEncoder, SharedForm, with_late_defaults};
+use super::{ResponseEncoder, SharedForm};
 use crate::request::respond::Format;
+use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::value::{to_pretty_json, write_json};
 use pintle_meta::{List, Map, Status, Str, Value};
 use pintle_schema::yaml;
@@ -23,8 +24,9 @@ impl ResponseEncoder {
         let (head, frame) = Frame::new(text, empty);
         let content_type = self.negotiated.format.content_type();
 
+        let threads = self.server.flows.threads.of_current_request();
         let items = TextItems { encoder: self, objects, frame };
-        streamed_list::respond(content_type, head, items).await
+        streamed_list::respond(content_type, head, items, threads).await
     }
 }
 
@@ -45,12 +47,18 @@ impl Items for TextItems {
         match (object, self.encoder.shared_form()) {
             (Object::Stored(entry), Some(SharedForm::Json)) => {
                 self.frame.separate(out);
-                self.encoder.put_json_item(&entry, out)?;
+                if self.encoder.copy_json_item(&entry, out).is_none() {
+                    let permit = &mut WorkPermit::acquire().await;
+                    let object =
+                        self.encoder.encoded(permit, SharedForm::Json, &entry, entry.mod_revision())?;
+                    self.encoder.put_json_item(&object, out);
+                }
             }
-            (object, _) => with_late_defaults(&self.encoder.endpoint, || {
-                let object = self.encoder.object_value(object)?;
-                self.encoder.item(object).map(|item| self.frame.item(item, out))
-            })?,
+            (object, _) => {
+                let permit = &mut WorkPermit::acquire().await;
+                let object = self.encoder.object_value(permit, object)?;
+                self.frame.item(self.encoder.item(object)?, out);
+            }
         }
         Ok(true)
     }

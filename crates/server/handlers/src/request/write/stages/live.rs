@@ -5,10 +5,12 @@
 //!
 //! The stored object is decoded for each write. Decoded objects are not cached, to save memory.
 
+use crate::request::receive;
 use crate::request::write::context::WriteContext;
 use bytes::Bytes;
+use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::{Status, Value};
-use pintle_resources::{cache_status, storage_status, stored_status, undecodable_status};
+use pintle_resources::{cache_status, storage_status, stored_status, undecodable_status, work_size};
 use pintle_schema::{Struct, decode, form};
 use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision};
 use pintle_watchcache::{Error as CacheError, Freshness};
@@ -53,6 +55,23 @@ pub(crate) async fn get(ctx: &WriteContext, name: &str) -> Result<Option<LiveObj
     }
 }
 
+/// The object that a write begins with.
+pub(crate) async fn get_for_first_attempt(
+    ctx: &WriteContext,
+    name: &str,
+    is_dry_run: bool,
+) -> Result<Option<LiveObject>, Status> {
+    if !is_dry_run {
+        return get(ctx, name).await;
+    }
+
+    // A dry run has no transaction that would find a cached object outdated.
+    let may_be_rejected = receive::has_stored_nothing(&ctx.head, &ctx.info);
+    reserve_before_storage(ctx, name)?;
+    let Some(kv) = read(ctx, name).await? else { return Ok(None) };
+    decode_value(ctx, &kv, may_be_rejected).await.map(Some)
+}
+
 /// The object of this name from the watch cache; `None` also if it could not be decrypted at that time.
 pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
     let found = match ctx.view().get(&ctx.key(name), Freshness::Any).await {
@@ -62,14 +81,18 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     let Some(entry) = found.entry else { return Ok(None) };
 
     let stored = entry.value().map_err(Status::internal)?.clone();
-    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
-
     let revision = entry.mod_revision();
-    let resource = &ctx.endpoint.resource;
-    let readable =
-        ctx.server.apis.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
-    let object = read_object(ctx, entry.key(), &readable, revision)?;
+    let may_be_rejected = receive::has_stored_nothing(&ctx.head, &ctx.info);
+    let object = read_object(ctx, entry.key(), &stored, revision, may_be_rejected).await?;
     Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true, is_served_as_stored: false }))
+}
+
+/// Reserves memory for the object that storage is about to send to a dry run, or to a create whose name is taken. Without
+/// that, hundreds of small requests could each fetch a megabyte, and delay all other calls to storage.
+pub(crate) fn reserve_before_storage(ctx: &WriteContext, name: &str) -> Result<(), Status> {
+    let cached = ctx.view().get_cached(&ctx.key(name)).entry;
+    let Some(Ok(stored)) = cached.as_ref().map(|entry| entry.value()) else { return Ok(()) };
+    receive::reserve_for_object(&ctx.head, work_size::of_encoded(stored), true)
 }
 
 /// The object of this name from storage.
@@ -90,13 +113,16 @@ pub(crate) async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyVal
 
 /// Decodes a value of storage.
 pub(crate) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
-    let stored = kv.bytes().map_err(Status::internal)?.clone();
-    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
+    decode_value(ctx, kv, receive::has_stored_nothing(&ctx.head, &ctx.info)).await
+}
 
-    let resource = &ctx.endpoint.resource;
-    let readable =
-        ctx.server.apis.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
-    let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;
+async fn decode_value(
+    ctx: &WriteContext,
+    kv: &KeyValue,
+    may_be_rejected: bool,
+) -> Result<LiveObject, Status> {
+    let stored = kv.bytes().map_err(Status::internal)?.clone();
+    let object = read_object(ctx, &kv.key, &stored, kv.mod_revision, may_be_rejected).await?;
     Ok(LiveObject {
         stored,
         object,
@@ -124,17 +150,34 @@ pub(crate) async fn refresh(
     })
 }
 
-fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
-    let endpoint = &ctx.endpoint;
-    let storage = ctx.storage()?;
-    form::from_stored_with_hidden_fields(
-        &endpoint.resource,
-        storage,
-        endpoint.version(),
-        bytes,
-        revision.get(),
-    )
-    .map_err(|error| undecodable_status(key, &error))
+/// Converts and decodes stored bytes, and reserves the memory for each step.
+async fn read_object(
+    ctx: &WriteContext,
+    key: &[u8],
+    stored: &Bytes,
+    revision: Revision,
+    may_be_rejected: bool,
+) -> Result<Value, Status> {
+    let resource = &ctx.endpoint.resource;
+    let version = ctx.endpoint.version();
+    let reserve = |bytes| receive::reserve_for_object(&ctx.head, bytes, may_be_rejected);
+
+    reserve(work_size::of_encoded(stored))?;
+    let readable = ctx.server.apis.conversions.stored(resource, version, stored.clone(), reserve).await?;
+
+    // The request has reserved everything but the defaults.
+    let mut permit = WorkPermit::acquire().await;
+    permit.reserve(work_size::of_defaults(resource, &readable));
+    let object =
+        form::from_stored_with_hidden_fields(resource, ctx.storage()?, version, &readable, revision.get())
+            .map_err(|error| undecodable_status(key, &error))?;
+    drop(permit);
+
+    // Only the defaults of a CRD can make an object much larger than its stored bytes.
+    if resource.is_custom() {
+        reserve(work_size::of_document(&object))?;
+    }
+    Ok(object)
 }
 
 /// `live` in its storage version, read from its bytes; `None` if the version of the request loses no fields.

@@ -74,6 +74,7 @@ pub(crate) async fn create(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
+    live::reserve_before_storage(ctx, name)?;
     let sent_version = ResourceVersion::parse(admitted.object.resource_version());
     let stored = to_stored(ctx, admitted, None).await?;
 

@@ -1,5 +1,6 @@
 //! The object of a commit: in its storage version before the transaction, and as the client sees it afterwards.
 
+use crate::request::receive::reserve_for_object;
 use crate::request::write::context::{WriteContext, trace};
 use crate::request::write::stages::live::{self, LiveObject};
 use crate::request::write::stages::validating_admission::Admitted;
@@ -147,7 +148,8 @@ async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result
     }
 
     let bytes = Bytes::from(to_json(&stored));
-    let readable = ctx.server.apis.conversions.stored(resource, version, bytes).await?;
+    let reserve = |bytes| reserve_for_object(&ctx.head, bytes, false);
+    let readable = ctx.server.apis.conversions.stored(resource, version, bytes, reserve).await?;
     form::from_stored(resource, storage, version, &readable, revision.get())
         .map_err(|error| stored_status(&error))
 }

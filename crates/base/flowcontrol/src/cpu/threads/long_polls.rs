@@ -1,0 +1,52 @@
+//! The bounds on request threads. A poll can't be interrupted, and nothing tells how long it will be. So the long polls that
+//! are under way decide whose next poll may begin.
+
+use super::request::Request;
+use crate::cpu::CpuAccount;
+use crate::operation::Operation;
+use std::sync::Arc;
+
+/// Most request threads for each worker.
+pub(super) const THREADS_PER_WORKER: usize = 8;
+/// Long polls for each worker, above which only flows without one get turns. The polls that have begun by then may become
+/// long, too. So one flow gets at most half of the threads.
+const CROWDED_PER_WORKER: usize = THREADS_PER_WORKER / 2 - 1;
+
+/// The requests whose threads have been replaced, and are still in their polls.
+#[derive(Debug)]
+pub(super) struct LongPolls {
+    workers: usize,
+    requests: Vec<Arc<Request>>,
+}
+
+impl LongPolls {
+    pub(super) fn new(workers: usize) -> LongPolls {
+        LongPolls { workers, requests: Vec::new() }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.requests.len()
+    }
+
+    pub(super) fn begin(&mut self, request: Arc<Request>) {
+        self.requests.push(request);
+    }
+
+    pub(super) fn end(&mut self, request: &Arc<Request>) {
+        let position = self.requests.iter().position(|found| Arc::ptr_eq(found, request));
+        self.requests.swap_remove(position.expect("the poll has begun"));
+    }
+
+    /// Once there are more long polls than workers, a further one would only slow the others down. So more of the same
+    /// waits, and the spare threads remain for other operations and other flows.
+    pub(super) fn may_run(&self, flow: &CpuAccount, operation: Operation) -> bool {
+        let mut own = self.requests.iter().filter(|request| request.account().is_same(flow));
+        if self.len() <= self.workers {
+            true
+        } else if self.len() <= CROWDED_PER_WORKER * self.workers {
+            own.all(|request| request.operation() != operation)
+        } else {
+            own.next().is_none()
+        }
+    }
+}
