@@ -24,7 +24,7 @@ const LOOKUP: usize = 2;
 /// Steps to remember a transition, besides one for each thread.
 const REMEMBER: usize = 8;
 
-/// Steps to remember transitions after which they are forgotten. It limits their memory to a few megabytes.
+/// Steps to remember transitions after which they are forgotten. It limits their memory to about 10 MB.
 const REMEMBERED_MAX: usize = 1_000_000;
 
 /// A search has used up its steps.
@@ -89,7 +89,7 @@ enum MatchKind {
 }
 
 /// State of the automaton, and where its match started.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy)]
 struct Thread {
     instruction: usize,
     /// Turns of the repetitions around the instruction.
@@ -97,13 +97,32 @@ struct Thread {
     start: usize,
 }
 
+/// A waiting thread as a search remembers it. It has a third of the size.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct State {
+    instruction: u32,
+    turns: u32,
+}
+
+impl State {
+    fn of(thread: &Thread) -> State {
+        let instruction =
+            u32::try_from(thread.instruction).expect("an expression has at most a few megabytes");
+        State { instruction, turns: thread.turns }
+    }
+
+    fn thread(self) -> Thread {
+        Thread { instruction: self.instruction as usize, turns: self.turns, start: 0 }
+    }
+}
+
 /// Sets of waiting threads that a search has met, and the sets that followed them: the part of a
 /// deterministic automaton that the text needs.
 #[derive(Default)]
 struct Transitions {
-    sets: Vec<Rc<[Thread]>>,
+    sets: Vec<Rc<[State]>>,
     /// Index of each set in `sets`.
-    indexes: HashMap<Rc<[Thread]>, usize>,
+    indexes: HashMap<Rc<[State]>, usize>,
     /// Index of the next set, by that of a set, the kind of the character before it, and the next character.
     next: HashMap<(usize, Before, char), usize>,
     /// Steps that it took to remember all this.
@@ -122,11 +141,11 @@ enum Before {
 impl Transitions {
     /// Index of a set, which is added if it is new.
     fn index(&mut self, threads: &[Thread]) -> usize {
-        if let Some(index) = self.indexes.get(threads) {
+        let set: Rc<[State]> = threads.iter().map(State::of).collect();
+        if let Some(index) = self.indexes.get(&set) {
             return *index;
         }
 
-        let set: Rc<[Thread]> = threads.into();
         self.indexes.insert(Rc::clone(&set), self.sets.len());
         self.sets.push(set);
         self.sets.len() - 1
@@ -238,13 +257,12 @@ impl<'a> Matcher<'a> {
     /// [`Matcher::advance`] for these threads and a new one. Returns whether a match ends at `position`.
     fn matches_from(
         &mut self,
-        threads: &[Thread],
+        threads: &[State],
         position: usize,
         character: Option<char>,
     ) -> Result<bool, OutOfSteps> {
         self.waiting.clear();
-        self.waiting.extend(threads);
-        // Threads that differ only in their start would make all sets different.
+        self.waiting.extend(threads.iter().map(|state| state.thread()));
         self.waiting.push(Thread { instruction: self.program.start, turns: 0, start: 0 });
         Ok(self.advance(position, character)?.is_some())
     }
