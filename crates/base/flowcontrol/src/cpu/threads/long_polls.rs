@@ -8,9 +8,6 @@ use std::sync::Arc;
 
 /// Most request threads for each worker.
 pub(super) const THREADS_PER_WORKER: usize = 8;
-/// Long polls for each worker, above which only flows without one get turns. The polls that have begun by then may become
-/// long, too. So one flow gets at most half of the threads.
-const CROWDED_PER_WORKER: usize = THREADS_PER_WORKER / 2 - 1;
 
 /// The requests whose threads have been replaced, and are still in their polls.
 #[derive(Debug)]
@@ -37,16 +34,15 @@ impl LongPolls {
         self.requests.swap_remove(position.expect("the poll has begun"));
     }
 
-    /// Once there are more long polls than workers, a further one would only slow the others down. So more of the same
-    /// waits, and the spare threads remain for other operations and other flows.
+    /// Once there are more long polls than workers, a further one would only slow the others down. So more of the same waits.
+    /// A flow also leaves as many threads to the others as it has itself.
     pub(super) fn may_run(&self, flow: &CpuAccount, operation: Operation) -> bool {
-        let mut own = self.requests.iter().filter(|request| request.account().is_same(flow));
         if self.len() <= self.workers {
-            true
-        } else if self.len() <= CROWDED_PER_WORKER * self.workers {
-            own.all(|request| request.operation() != operation)
-        } else {
-            own.next().is_none()
+            return true;
         }
+
+        let own = || self.requests.iter().filter(|request| request.account().is_same(flow));
+        let free = THREADS_PER_WORKER * self.workers - self.len();
+        own().count() < free && own().all(|request| request.operation() != operation)
     }
 }

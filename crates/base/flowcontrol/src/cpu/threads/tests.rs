@@ -130,6 +130,21 @@ async fn long_polls_of_one_operation_do_not_stop_the_other_operations_of_their_f
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn long_polls_of_other_flows_do_not_stop_a_flow_that_has_one() {
+    let threads = threads();
+    let flows: Vec<_> = (0..6).map(|user| flow(&user.to_string())).collect();
+    let mut polls: Vec<_> = flows.iter().map(|flow| long_poll(&threads, flow, 1)).collect();
+    for poll in &mut polls {
+        begin(poll).await;
+    }
+
+    request(&threads, &flows[0], async { sleep(SLICE).await }).await;
+    for poll in polls {
+        end(poll).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn work_moves_to_a_request_thread_when_it_asks_for_a_permit() {
     let is_request_thread = || std::thread::current().name() == Some("request");
     let usage = Arc::<RequestUsage>::default();
