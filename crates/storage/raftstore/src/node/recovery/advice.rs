@@ -45,7 +45,13 @@ impl Recovery {
                 "it waits for a leader, or for a voter that may have the only copy of acknowledged writes.{absent} \
                  Start what is missing. If it is gone for good, restore a backup, or {accept}"
             ),
-            Reason::LostAfter(last) => format!(
+            Reason::LostAfter(last) if !absent.is_empty() => format!(
+                "the members that take part lack the entries after {}. Acknowledged writes may be among them.{absent} \
+                 A missing member may still have them, so follow the advice in its log first. If none returns, restore \
+                 a backup, or {accept}",
+                last.index
+            ),
+Reason::LostAfter(last) => format!(
                 "no member has the entries after {}, which a majority of the voters has lost. Acknowledged writes may \
                  be among them.{absent} Restore a backup, or {accept}",
                 last.index
@@ -60,8 +66,8 @@ impl Recovery {
                 .to_owned(),
             Reason::OnlyCopy => format!(
                 "its process may have the only copy of the data, so don't stop it, and save a backup now. It restarts \
-                 by itself when its files are back, or when a majority of the other voters has the data. If neither \
-                 will happen, {RESTORE_FROM_SURVIVOR}.{absent}"
+                 by itself when its files are back and its disk can be written, or when a majority of the other voters \
+                 has the data. If neither will happen, {RESTORE_FROM_SURVIVOR}.{absent}"
             ),
             Reason::ForeignFiles => format!(
                 "{path} now has other files, and the member does not touch them. Restart the member to use them. If \
