@@ -68,7 +68,7 @@ impl Cell {
         matches!(self.verb, Verb::Watch | Verb::Event)
     }
 
-    /// `resource_version` is that of the stored object.
+    /// `resource_version` is that of the stored object, or the one after which a watch waits for its event.
     pub(super) fn request(self, resource_version: &str) -> Call {
         let version = if self.format == Format::OtherVersion { "v2" } else { "v1" };
         let collection = self.shape.collection(version);

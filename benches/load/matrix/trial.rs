@@ -14,6 +14,7 @@ use http::StatusCode;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_benches::usage;
+use pintle_meta::Object;
 use pintle_soak::Call;
 use pintle_soak::media_type::MERGE_PATCH;
 use pintle_transport::ApiEndpoint;
@@ -53,7 +54,13 @@ pub(super) async fn run(
     let mut admin = Client::connect(&plane.admin_endpoint()?).await?;
     let user = authorized_user(plane, &mut admin, NAME).await?;
     let neighbour = authorized_user(plane, &mut admin, NEIGHBOUR).await?;
-    let call = &cell.request(&cell.shape.store(&mut admin).await?);
+    let mut resource_version = cell.shape.store(&mut admin).await?;
+    if cell.verb == Verb::Event {
+        // A change of the CRD may have expired the revision of the object.
+        let list = admin.fetch(&Call::get("/api/v1/namespaces?limit=1")).await?;
+        resource_version = list.resource_version().to_owned();
+    }
+    let call = &cell.request(&resource_version);
 
     let pool = Pool::open(&user, cell.clients).await?;
     let requests = FuturesUnordered::new();
