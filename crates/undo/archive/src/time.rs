@@ -23,6 +23,8 @@ pub enum TimeError {
 
 /// Forms of a date and time, after a `T` between them has become a space.
 const DATE_TIMES: [&str; 2] = ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%d %H:%M"];
+/// The form that `helm history` prints.
+const HELM_HISTORY: &str = "%a %b %e %H:%M:%S %Y";
 /// Forms that `date` prints in common locales, after the name of the zone has become an offset.
 const DATE_OUTPUTS: [&str; 5] = [
     "%a %b %e %H:%M:%S %#z %Y",
@@ -106,6 +108,14 @@ fn parse_in(text: &str, zone: &impl TimeZone, now: Timestamp) -> Result<Timestam
         return parse_age(age.trim()).map(|age| now.minus(age)).ok_or(TimeError::Syntax);
     }
 
+    if let Some(time) = text.strip_prefix("yesterday") {
+        let today = zone.timestamp_millis_opt(now.0).single().ok_or(TimeError::Syntax)?;
+        let yesterday = today.date_naive().pred_opt().ok_or(TimeError::Syntax)?;
+        // As for `date`, the word alone means this time of the day.
+        let time = if time.is_empty() { &today.time().to_string() } else { time };
+        return parse_in(&format!("{yesterday} {time}"), zone, now);
+    }
+
     if let Some(time) = parse_unix(text) {
         return Ok(time);
     }
@@ -144,7 +154,7 @@ fn parse_with_offset(text: &str) -> Option<DateTime<FixedOffset>> {
 }
 
 fn parse_local(text: &str) -> Option<NaiveDateTime> {
-    DATE_TIMES.iter().find_map(|form| NaiveDateTime::parse_from_str(text, form).ok())
+    DATE_TIMES.iter().chain([&HELM_HISTORY]).find_map(|form| NaiveDateTime::parse_from_str(text, form).ok())
 }
 
 /// The last moment up to `now` at which the clocks of `zone` showed `time`. `None` if `now` is outside of the calendar.
@@ -182,8 +192,7 @@ fn normalized(text: &str) -> String {
     for word in text.split_whitespace() {
         // After the offset, Go prints the name of the zone and the monotonic clock.
         if word.starts_with(['+', '-']) {
-            // `+03` becomes `+0300`, or the parser would take the minutes from the year that follows.
-            full_offset = format!("{word:0<5}");
+            full_offset = with_all_digits(word);
             words.push(full_offset.as_str());
             let rest = text.rsplit(' ').next().filter(|last| last.len() == 4 && last.parse::<u16>().is_ok());
             words.extend(rest);
@@ -192,6 +201,15 @@ fn normalized(text: &str) -> String {
         words.push(ZONES.iter().find(|(name, _)| *name == word).map_or(word, |(_, offset)| offset));
     }
     words.join(" ")
+}
+
+/// `+3` and `+03` become `+03:00`, or the parser would take the minutes from the year that follows.
+fn with_all_digits(offset: &str) -> String {
+    let (sign, digits) = offset.split_at(1);
+    match digits.split_once(':').unwrap_or((digits, "00")) {
+        (hours, minutes) if (1..=2).contains(&hours.len()) => format!("{sign}{hours:0>2}:{minutes}"),
+        _ => offset.to_owned(),
+    }
 }
 
 /// Unix time in seconds, with an optional `@` and fraction, or in milliseconds. A number before the year 2020 is more
@@ -252,6 +270,11 @@ mod tests {
             ("Mon Dec 28 06:00:00 +03 2026", 0),
             ("Mon Dec 28 04:00:00 AM CET 2026", 0),
             ("Mon, 28 Dec 2026 04:00:00 +0100", 0),
+            ("2026-12-28 05:00 +2", 0),
+            ("2026-12-28 08:30 +5:30", 0),
+            ("Mon Dec 28 04:00:00 2026", 0),
+            ("yesterday", 600_000 - 86_400_000),
+            ("yesterday 04:00", -86_400_000),
             ("1798426800", 0),
             ("@1798426800.25", 250),
             ("1798426800007", 7),
@@ -268,6 +291,8 @@ mod tests {
             "2026-02-30 03:00",
             "2026-12-28 03:00 CST",
             "26-12-28 03:00",
+            "2026-12-28 03:00 +130",
+            "2026-12-28 03:00 +",
             "8812",
             "1000000123",
         ] {

@@ -13,16 +13,18 @@ use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-/// Versions of an object that are read, by default and at most.
-const VERSIONS_DEFAULT: usize = 100;
+/// Changes of an object that are shown by default.
+const SHOWN_DEFAULT: usize = 100;
+/// Most versions of an object that are read.
 pub(crate) const VERSIONS_MAX: usize = 1000;
 /// Changes in a namespace after which a page is full.
 const PAGE_CHANGES: usize = 2000;
 
 pub(crate) async fn of_object(request: &HistoryRequest<'_>) -> Result<ChangesReport, Status> {
-    let limit = match request.number("limit")?.map(usize::try_from) {
-        None => VERSIONS_DEFAULT,
-        Some(Ok(limit)) if (1..=VERSIONS_MAX).contains(&limit) => limit,
+    // Hidden writes of the status must not use up the default: a rollout has hundreds of them.
+    let (limit, shown_max) = match request.number("limit")?.map(usize::try_from) {
+        None => (VERSIONS_MAX, SHOWN_DEFAULT),
+        Some(Ok(limit)) if (1..=VERSIONS_MAX).contains(&limit) => (limit, limit),
         Some(_) => return Err(Status::bad_request(format!("the limit must be from 1 to {VERSIONS_MAX}"))),
     };
     let key = request.key()?;
@@ -39,22 +41,29 @@ pub(crate) async fn of_object(request: &HistoryRequest<'_>) -> Result<ChangesRep
         versions.pop_if(|oldest| oldest.is_deletion());
     }
 
-    let mut report = ChangesReport::default();
-    for index in (0..versions.len()).rev() {
-        let earlier = versions.get(index + 1);
+    let mut report = ChangesReport { reach: Some(source.reach()), ..ChangesReport::default() };
+    let mut count = 0;
+    while count < versions.len() && report.changes.len() < shown_max {
+        let earlier = versions.get(count + 1);
         let change =
-            describe(request, &source, location, earlier, &versions[index], Detail::WholeObjects).await;
+            describe(request, &source, location, earlier, &versions[count], Detail::WholeObjects).await;
         report.changes.extend(change);
+        count += 1;
     }
+    report.changes.reverse();
     attribute(request, &source, &mut report).await?;
 
     let mut complete_after = first_visible;
-    if is_at_limit(&versions, limit)
-        && let Some(oldest) = versions.last()
+    if (count < versions.len() || is_at_limit(&versions, limit))
+        && let Some(oldest) = versions[..count].last()
     {
         complete_after = oldest.revision;
-        let count = versions.len();
-        report.notes.push(format!("Only the last {count} versions were read; a higher limit may show more."));
+        let advice = if count < VERSIONS_MAX {
+            "a higher limit may show more"
+        } else {
+            "the history of its resource goes further back"
+        };
+        report.notes.push(format!("Only the last {count} versions were read; {advice}."));
     }
     report.notes.extend(source.coverage.notes(complete_after, u64::MAX));
     if first_visible > 0 {
@@ -107,7 +116,11 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
     let period = source.coverage.period_after(after);
     let start = after.clamp(period.first.revision, period.last.revision);
 
-    let mut report = ChangesReport { notes: source.coverage.notes(after, start), ..ChangesReport::default() };
+    let mut report = ChangesReport {
+        notes: source.coverage.notes(after, start),
+        reach: Some(source.reach()),
+        ..ChangesReport::default()
+    };
     if scope.resource.is_none() {
         let prefixes = request.objects.prefixes(scope.namespace.is_some());
         report.notes.extend(request.note_on_other_clusters(&prefixes, source.cluster));

@@ -38,6 +38,10 @@ impl Coverage {
         Coverage { periods, reason }
     }
 
+    pub(crate) fn start(&self) -> Point {
+        self.periods[0].first
+    }
+
     pub(crate) fn end(&self) -> Point {
         self.periods[self.periods.len() - 1].last
     }
@@ -91,7 +95,7 @@ impl Coverage {
 }
 
 /// The server's zone may not be that of the reader, so the age is added.
-fn describe(Point { revision, time }: Point) -> String {
+pub(crate) fn describe(Point { revision, time }: Point) -> String {
     let millis = Timestamp::now().0.saturating_sub(time.0).max(0);
     let age = human_duration(Duration::from_nanos(millis.saturating_mul(1_000_000)));
     format!("{time} ({age} ago, revision {revision})")

@@ -60,7 +60,7 @@ pub(crate) async fn report(request: &HistoryRequest<'_>) -> Result<DeletedReport
     let first_visible = request.viewer.first_revision(root, cluster).await?;
     let source = request.host.open(cluster).await?;
 
-    let mut report = DeletedReport::default();
+    let mut report = DeletedReport { reach: Some(source.reach()), ..DeletedReport::default() };
     let mut start = "";
     if let Some(token) = request.query.first("continue") {
         let parsed =
@@ -96,6 +96,15 @@ async fn add_root(
         };
         let mut sentences = vec![format!("history has no version of {} {when}.", root.title())];
         sentences.extend(source.coverage.notes(first_visible, u64::MAX));
+        if let Some(when @ When::Time(_)) = request.when("at")?
+            && source.revision_at(when, Ambiguity::Refuse).await? == 0
+        {
+            let first = source.coverage.start().revision.max(first_visible);
+            sentences.push(format!(
+                "No known revision has that time, but one from before the start of this server may. Choose one with \
+                 `pintle history --since revision={first}`, and pass it as --at revision=N."
+));
+        }
         sentences.extend(request.objects.note_if_unknown(root));
         if first_visible > 0 {
             sentences.push("Your right does not cover an earlier namespace of that name.".to_owned());

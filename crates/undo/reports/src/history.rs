@@ -33,6 +33,8 @@ pub struct ChangesReport {
     pub notes: Vec<String>,
     /// Whether a note names a time or a resource that history lacks.
     pub is_incomplete: bool,
+    /// How far back history reaches, as a sentence.
+    pub reach: Option<String>,
     /// `continue` for the next page.
     pub next: Option<String>,
 }
@@ -156,6 +158,8 @@ pub struct DeletedReport {
     pub notes: Vec<String>,
     /// Whether a note names a time or a resource that history lacks.
     pub is_incomplete: bool,
+    /// How far back history reaches, as a sentence.
+    pub reach: Option<String>,
     /// `continue` for the next page.
     pub next: Option<String>,
 }

@@ -33,9 +33,11 @@ pub(crate) async fn finish(server: &Server) {
 
 /// Not an error of the start, because the server works without its archive.
 async fn check_archive(server: &Server) {
-    if let Some(archive) = &server.config.archive
-        && let Err(error) = server.storage.history.open_archive(archive).await
-    {
+    let Some(archive) = &server.config.archive else {
+        tracing::info!(compaction_interval = ?server.config.compaction_interval, "history and undo reach back only to the last compaction; --archive-url extends them");
+        return;
+    };
+    if let Err(error) = server.storage.history.open_archive(archive).await {
         tracing::warn!(%error, "the archive can't be opened; history ends at the last compaction");
     }
 }

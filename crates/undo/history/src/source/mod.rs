@@ -7,7 +7,7 @@ mod recent;
 
 pub use recent::{Recent, storage_failure};
 
-use crate::coverage::{Coverage, Period, Point};
+use crate::coverage::{Coverage, Period, Point, describe};
 use pintle_archive::{Error, Moment, Reader, Record, Span, Target, Timestamp};
 use pintle_meta::Status;
 use pintle_reports::history::{Author, When};
@@ -116,6 +116,18 @@ impl<'a> Source<'a> {
             reader: Some(reader),
             recent: None,
             pending_authors: HashMap::new(),
+        }
+    }
+
+    /// How far back it reaches, as a sentence.
+    pub(crate) fn reach(&self) -> String {
+        let start = describe(self.coverage.start());
+        match self.reader {
+            Some(_) => format!("History reaches back to {start}."),
+            None => format!(
+                "History reaches back to {start}. No archive is read, so a change expires when storage compacts it, by \
+                 default after 5 to 10 minutes."
+            ),
         }
     }
 

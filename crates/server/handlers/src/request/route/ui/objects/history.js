@@ -36,20 +36,24 @@ async function loadHistory({ resource, selection }) {
   try {
     const report = await getJson(`/debug/history?${query}`);
     const summary = report.changes.length === 0 ? ["The available history has no change of it."] : [];
-    return { changes: report.changes, notes: [...summary, ...report.notes] };
+    return { changes: report.changes, notes: [...summary, report.reach, ...report.notes] };
   } catch (error) {
     return { changes: [], notes: [error.message] };
   }
 }
 
 function historyItem(change) {
-  const date = new Date(change.time);
-  const time = `${change.isTimeExact ? "" : "before "}${date.toLocaleDateString()} ${formatClock(date)}`;
+  // Pasted into --since or --at, an exact time selects the state before the change.
+  const time = change.isTimeExact ? formatTime(change.justBefore) : `before ${formatTime(change.time)}`;
   const managers = change.managers.length > 0 ? ` by ${printable(change.managers.join(", "))}` : "";
   const facts = element("span", { className: "quiet" }, ` · ${time} · revision ${change.revision}`);
   const title = element("p", {}, element("b", {}, change.action), managers, ` · user ${historyUser(change)}`, facts);
 
   return element("li", {}, title, change.problem, ...change.diff.map(historyLine));
+}
+
+function formatTime(millis) {
+  return new Date(millis).toISOString().replace("T", " ").replace("Z", " UTC");
 }
 
 function historyUser({ author }) {
