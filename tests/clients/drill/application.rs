@@ -6,7 +6,6 @@ use pintle_testkit::random::Rng;
 use pintle_tests::program;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
-use tokio::process::Command;
 
 const HELM_MAX: Duration = Duration::from_secs(180);
 pub(super) const VOLUMES: &str = "/api/v1/persistentvolumes";
@@ -82,10 +81,9 @@ impl Application {
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "chart"}, "data": {"a": value}});
         std::fs::write(chart.join("templates/a.yaml"), object.to_string()).unwrap();
 
-        let mut helm = Command::new(std::env::var_os("HELM").unwrap_or_else(|| "helm".into()));
-        helm.env("KUBECONFIG", &plane.kubeconfig).env("HOME", plane.directory.path());
+        let mut helm = plane.helm(&self.namespace);
         helm.arg(if value == "1" { "install" } else { "upgrade" }).arg("release").arg(chart);
-        helm.args(["--namespace", &self.namespace, "--disable-openapi-validation"]);
+        helm.arg("--disable-openapi-validation");
         program::run(helm, "", HELM_MAX).await.assert_success();
     }
 

@@ -10,6 +10,7 @@
 mod application;
 mod incident;
 mod plane;
+mod releases;
 mod state;
 
 use application::Application;
@@ -126,6 +127,7 @@ fn names_difference(row: &str) -> bool {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_difference_is_named_on_pintle() {
     let Some(plane) = Plane::start(Implementation::Pintle, None).await else { return };
+    releases::come_back_whole(&plane).await;
     let wrong = drill(&plane, pintle(), seeds(0..6, 0..300), SETTLING_MAX).await;
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
@@ -133,6 +135,7 @@ async fn every_difference_is_named_on_pintle() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_difference_is_named_on_kube_apiserver() {
     let Some(plane) = Plane::start(Implementation::Stock, None).await else { return };
+    releases::come_back_whole(&plane).await;
     let wrong = drill(&plane, pintle(), seeds(1000..1004, 1000..1100), SETTLING_MAX).await;
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }

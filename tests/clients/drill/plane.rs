@@ -79,6 +79,14 @@ impl Plane {
         Cluster { server: (), client }
     }
 
+    pub(super) fn helm(&self, namespace: &str) -> tokio::process::Command {
+        let mut helm =
+            tokio::process::Command::new(std::env::var_os("HELM").unwrap_or_else(|| "helm".into()));
+        helm.env("KUBECONFIG", &self.kubeconfig).env("HOME", self.directory.path());
+        helm.args(["--namespace", namespace]);
+        helm
+    }
+
     /// Gives each new Pod the status that its image asks for: `broken` never starts, `done` succeeds, others run.
     pub(super) async fn play_kubelet(&self) -> Infallible {
         let mut api = self.connect().await;

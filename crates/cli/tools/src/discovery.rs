@@ -9,6 +9,7 @@ use pintle_command::terminal::printable;
 use pintle_meta::value::parse;
 use pintle_meta::{GroupResource, Object, Value};
 use pintle_schema::resource::Scope;
+use std::collections::HashSet;
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
@@ -33,11 +34,13 @@ pub(crate) struct ApiResource {
     group: String,
     /// Group and version.
     pub(crate) api_version: String,
-    kind: String,
+    pub(crate) kind: String,
     pub(crate) plural: String,
     singular: String,
     short_names: Vec<String>,
     pub(crate) is_namespaced: bool,
+    /// Whether it can be listed and deleted, as the garbage collector needs.
+    is_collected: bool,
 }
 
 impl Discovery {
@@ -67,6 +70,7 @@ impl Discovery {
             singular: resource.names.singular.to_string(),
             short_names: resource.names.short_names.iter().map(ToString::to_string).collect(),
             is_namespaced: resource.scope == Scope::Namespaced,
+            is_collected: true,
         });
         Discovery { resources: resources.collect(), unavailable: Vec::new() }
     }
@@ -80,6 +84,14 @@ impl Discovery {
                 self.unavailable.push(format!("{}.{}", version.text_at(&["version"]), group.name()));
             }
         }
+    }
+
+    /// The resources whose objects the garbage collector deletes, each in its preferred version. It ignores Events.
+    pub(crate) fn collected(&self) -> impl Iterator<Item = &ApiResource> {
+        let mut seen = HashSet::from(["events".to_owned(), "events.events.k8s.io".to_owned()]);
+        self.resources
+            .iter()
+            .filter(move |resource| resource.is_collected && seen.insert(resource.full_name()))
     }
 
     /// The resource of an object.
@@ -166,6 +178,9 @@ impl ApiResource {
             plural: resource.text_at(&["resource"]).to_owned(),
             singular: resource.text_at(&["singularResource"]).to_owned(),
             short_names: resource.texts_at(&["shortNames"]).map(str::to_owned).collect(),
+            is_collected: ["list", "delete"]
+                .into_iter()
+                .all(|verb| resource.items_at(&["verbs"]).contains(&verb.into())),
             is_namespaced: resource.text_at(&["scope"]) == "Namespaced",
         }
     }
@@ -203,6 +218,7 @@ mod tests {
     /// Group, version and plural of the resource with this name.
     fn resolve(name: &str) -> Option<String> {
         let resource = |group: &str, plural: &str, kind: &str, short_name: &str| ApiResource {
+            is_collected: true,
             group: group.to_owned(),
             api_version: format!("{group}/v1").trim_start_matches('/').to_owned(),
             kind: kind.to_owned(),

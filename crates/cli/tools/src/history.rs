@@ -17,6 +17,7 @@ use pintle_reports::history::{ChangeAction, ChangesReport, DeletedReport, Object
 use pintle_schema::yaml;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tokio::runtime::Builder;
 
 /// After the help text.
@@ -25,6 +26,7 @@ Examples:
   pintle history -n shop
   pintle history -A --since 2h --no-controllers
   pintle history -A --since 6h --user system:serviceaccount:ci:deploy
+  pintle history deploy -A --deleted
   pintle history deploy/web -n shop
   pintle history deploy/web -n shop --at 2h -o yaml
   pintle history -A --archive s3://backups/prod
@@ -34,22 +36,23 @@ and Events. `pintle undelete` and `pintle revert` undo them.
 A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
+/// Length of a list without `--since`.
+const DEFAULT_PERIOD: Duration = Duration::from_secs(15 * 60);
 /// Most namespaces that the summary names for one user.
 const NAMESPACES_SHOWN: usize = 8;
 
 /// Arguments of `pintle history`.
 #[derive(Debug, Args)]
 pub struct HistoryArgs {
-    /// Object, such as deploy/web; it may be deleted
+    /// Object, such as deploy/web, which may be deleted; or a resource, such as deploy
     #[arg(value_name = "RESOURCE/NAME", num_args = 1..=2)]
     object: Vec<String>,
     /// List the changes of the whole cluster
-    #[arg(short = 'A', long, conflicts_with_all = ["object", "namespace"])]
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
     all_namespaces: bool,
-    /// Start of the list: 2h, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812
-    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = parse_when)]
-    #[arg(conflicts_with = "object")]
-    since: When,
+    /// Start of the list: 2h, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812 [default: 15m]
+    #[arg(long, value_name = "TIME", value_parser = parse_when)]
+    since: Option<When>,
     /// Print the object as it was at this time or revision
     #[arg(long, value_name = "TIME", value_parser = parse_when, requires = "object")]
     #[arg(conflicts_with_all = ["user", "limit"])]
@@ -57,10 +60,13 @@ pub struct HistoryArgs {
     /// Show only the changes of this user, or of a client that has impersonated others under this name
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
+    /// Show only deletions
+    #[arg(long, conflicts_with = "at")]
+    deleted: bool,
     /// Leave out the changes of the control plane and of kubelets
     #[arg(long)]
     no_controllers: bool,
-    /// Number of an object's last versions to read, up to 1000 [default: 100]
+    /// Number of an object's last versions to read, up to 1000 [default: enough for 100 changes]
     #[arg(long, value_name = "COUNT", requires = "object")]
     limit: Option<u32>,
     /// Also show changes of the status
@@ -94,19 +100,58 @@ async fn run_command(args: &HistoryArgs) -> Result<(), Failure> {
     let mut notes = Notes::default();
     let client = HistoryClient::connect(&args.source, Needs::OnlyHistory, &mut notes).await?;
 
-    let mut parameters = if args.all_namespaces {
-        vec![("allNamespaces", "true".to_owned()), since(args.since)]
-    } else if args.object.is_empty() {
-        vec![("namespace", client.namespace.clone()), since(args.since)]
-    } else {
-        client.object(&args.object)?.parameters()
+    let start = args.start_of_list()?;
+    let mut parameters = match start {
+        Some(start) => parameters_of_list(&client, args, start)?,
+        None => client.object(&args.object)?.parameters(),
     };
     parameters.push(("secrets", args.show_secrets.to_string()));
 
     match args.at {
         Some(when) => print_object(&client, args, parameters, when).await,
-        None => print_changes(&client, args, parameters, notes).await,
+        None => print_changes(&client, args, parameters, start, notes).await,
     }
+}
+
+impl HistoryArgs {
+    /// `None` if one object is named.
+    fn start_of_list(&self) -> Result<Option<When>, Failure> {
+        let names_object = self.object.join("/").contains('/');
+        if names_object && (self.since.is_some() || self.all_namespaces) {
+            return Err(Failure::Usage(
+                "--since and --all-namespaces can't be used with the name of an object".to_owned(),
+            ));
+        }
+        if !names_object && (self.at.is_some() || self.limit.is_some()) {
+            return Err(Failure::Usage(
+                "--at and --limit need the name of an object, such as deploy/web".to_owned(),
+            ));
+        }
+
+        let start = self.since.unwrap_or_else(|| When::Time(Timestamp::now().minus(DEFAULT_PERIOD)));
+        Ok((!names_object).then_some(start))
+    }
+}
+
+fn parameters_of_list(
+    client: &HistoryClient,
+    args: &HistoryArgs,
+    start: When,
+) -> Result<Parameters, Failure> {
+    let mut parameters = vec![since(start)];
+    let mut namespace = client.namespace.clone();
+    if let Some(resource) = args.object.first() {
+        let named = client.named(resource, "")?;
+        parameters.push(("resource", named.resource));
+        namespace = named.namespace;
+    }
+
+    if args.all_namespaces || namespace.is_empty() {
+        parameters.push(("allNamespaces", "true".to_owned()));
+    } else {
+        parameters.push(("namespace", namespace));
+    }
+    Ok(parameters)
 }
 
 async fn print_object(
@@ -141,12 +186,14 @@ struct Listing {
     changes: Vec<ObjectChange>,
     notes: Vec<String>,
     is_incomplete: bool,
+    reach: Option<String>,
 }
 
 async fn print_changes(
     client: &HistoryClient,
     args: &HistoryArgs,
     mut parameters: Parameters,
+    start: Option<When>,
     mut notes: Notes,
 ) -> Result<(), Failure> {
     parameters.extend(args.limit.map(|limit| ("limit", limit.to_string())));
@@ -163,8 +210,10 @@ async fn print_changes(
             |change: &ObjectChange, user: &str| change.author.as_ref().is_some_and(|author| author.is(user));
         page.changes.retain(|change| args.user.as_ref().is_none_or(|user| is_by_user(change, user)));
         page.changes.retain(|change| !(args.no_controllers && change.is_by_controller));
+        page.changes.retain(|change| !args.deleted || change.is_removal());
         page.changes.iter().for_each(|change| totals.add(change));
         notes.add(page.notes, page.is_incomplete);
+        notes.reach = page.reach;
 
         if args.output.is_some() {
             changes.extend(page.changes);
@@ -183,16 +232,23 @@ async fn print_changes(
     }
 
     if let Some(format) = args.output {
-        let listing = Listing { changes, notes: notes.sentences, is_incomplete: notes.is_incomplete };
+        let listing = Listing {
+            changes,
+            notes: notes.sentences,
+            is_incomplete: notes.is_incomplete,
+            reach: notes.reach,
+        };
         print_document(&serde_json::to_vec(&listing).map_err(failed)?, format)?;
     } else {
-        let mut lines = if args.object.is_empty() { totals.table() } else { Vec::new() };
-        lines.push(summary(args, &parameters, totals.changes));
+        let mut lines = if start.is_some() { totals.table() } else { Vec::new() };
+        lines.push(summary(args, &parameters, start, totals.changes));
         lines.extend(notes.lines());
         terminal::print(&(lines.join("\n") + "\n"))?;
     }
 
-    if totals.changes == 0 && !args.all_namespaces && args.user.is_none() && !args.no_controllers {
+    let is_of_resource = start.is_some() && !args.object.is_empty();
+    let is_filtered = args.user.is_some() || args.no_controllers || args.deleted || is_of_resource;
+    if totals.changes == 0 && !args.all_namespaces && !is_filtered {
         check_name(client, args).await?;
     }
     Ok(())
@@ -335,19 +391,24 @@ fn change_text(change: &ObjectChange, names_namespace: bool) -> String {
 }
 
 /// It never says that nothing has changed: the notes after it name what history lacks.
-fn summary(args: &HistoryArgs, parameters: &[(&str, String)], count: usize) -> String {
+fn summary(args: &HistoryArgs, parameters: &[(&str, String)], start: Option<When>, count: usize) -> String {
     let place = match parameters.iter().find(|(name, _)| *name == "namespace") {
         Some((_, namespace)) if !namespace.is_empty() => format!(" in the namespace {namespace}"),
         _ => String::new(),
     };
-    let subject = if args.object.is_empty() {
-        format!("since {}", args.since)
-    } else {
-        format!("of {}", args.object.join("/"))
+    let object = args.object.join("/");
+    let subject = match start {
+        Some(start) if object.is_empty() => format!("since {start}"),
+        Some(start) => format!("of {object} since {start}"),
+        None => format!("of {object}"),
     };
     let noun = if count == 1 { "change" } else { "changes" };
     let by = args.user.as_ref().map(|user| format!(" by the user {user}")).unwrap_or_default();
-    let status = if args.status { "" } else { ", without those of the status" };
+    let status = match (args.deleted, args.status) {
+        (true, _) => ", counting only deletions",
+        (false, true) => "",
+        (false, false) => ", without those of the status",
+    };
 
     printable(&format!("The available history has {count} {noun}{by} {subject}{place}{status}."))
 }

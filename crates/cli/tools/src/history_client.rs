@@ -3,6 +3,7 @@
 use crate::api_client::{ApiClient, ApiError, InvalidSegment, KubeconfigArgs, segment};
 use crate::archive_key::ArchiveKeyArgs;
 use crate::discovery::Discovery;
+use crate::manifests::Manifest;
 use clap::Args;
 use http::StatusCode;
 use indicatif::ProgressBar;
@@ -16,6 +17,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{KubernetesVersion, Object, Value};
 use pintle_reports::history::{DeletedReport, When};
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -64,8 +66,11 @@ pub(crate) enum InvalidTime {
 pub(crate) type Parameters = Vec<(&'static str, String)>;
 
 /// What history may lack, as sentences.
-#[derive(Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Notes {
+    /// How far back history reaches. That is no longer true when a saved plan is read.
+    #[serde(skip)]
+    pub(crate) reach: Option<String>,
     pub(crate) sentences: Vec<String>,
     /// Whether one of them names a time or a resource that is missing.
     pub(crate) is_incomplete: bool,
@@ -83,7 +88,7 @@ impl Notes {
     }
 
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
-        self.sentences.iter().map(|sentence| format!("note: {}", printable(sentence)))
+        self.reach.iter().chain(&self.sentences).map(|sentence| format!("note: {}", printable(sentence)))
     }
 }
 
@@ -139,7 +144,8 @@ impl HistoryClient {
         Ok(client)
     }
 
-    async fn open_archive(&mut self, url: &str, args: &SourceArgs) -> Result<(), Failure> {
+    /// Finds out whether the server is Pintle, and returns its version of Kubernetes.
+    pub(crate) async fn identify_server(&mut self) -> Result<KubernetesVersion, Failure> {
         let mut version = KubernetesVersion::DEFAULT;
         if let Some(api) = &self.api {
             let reported = get(api, "/version").await.map_err(with_help)?.unwrap_or_default();
@@ -149,7 +155,11 @@ impl HistoryClient {
             version = minor.map_or(version, |minor| KubernetesVersion::new(minor.clamp(oldest, newest)));
             self.is_pintle = reported.text_at(&["gitVersion"]).ends_with("+pintle");
         }
+        Ok(version)
+    }
 
+    async fn open_archive(&mut self, url: &str, args: &SourceArgs) -> Result<(), Failure> {
+        let version = self.identify_server().await?;
         let prefix = format!("/{}/", args.etcd_prefix.trim_matches('/')).replace("//", "/");
         let encryption = Encryption::for_reading(args.encryption_provider_config.clone(), &prefix).await;
         let archive = Archive::open(url, args.key.keys()?).map_err(failed)?;
@@ -209,7 +219,41 @@ impl HistoryClient {
         let Some((resource, name)) = text.split_once('/') else {
             return Err(Failure::with_help(format!("{text:?} has no name"), "name one object: deploy/web"));
         };
+        if name.contains('/') {
+            return Err(Failure::with_help(
+                "this command takes one object",
+                "name its namespace with -n to get several",
+            ));
+        }
+        self.named(resource, name)
+    }
 
+    /// The objects of the arguments `RESOURCE/NAME...` or `RESOURCE NAME...`.
+    pub(crate) fn objects(&self, words: &[String]) -> Result<Vec<NamedObject>, Failure> {
+        match words {
+            [resource, names @ ..] if !resource.contains('/') && !names.is_empty() => {
+                names.iter().map(|name| self.named(resource, name)).collect()
+            }
+            _ => words.chunks(1).map(|word| self.object(word)).collect(),
+        }
+    }
+
+    pub(crate) fn object_of_manifest(&self, manifest: &Manifest) -> Result<NamedObject, Failure> {
+        let resource = self.discovery.of_manifest(manifest).map_err(failed)?;
+        let namespace = match manifest.object.namespace() {
+            _ if !resource.is_namespaced => "",
+            "" => &self.namespace,
+            namespace => namespace,
+        };
+        Ok(NamedObject {
+            resource: resource.full_name(),
+            namespace: namespace.to_owned(),
+            name: manifest.object.name().to_owned(),
+        })
+    }
+
+    /// `resource` is a name as kubectl takes it.
+    pub(crate) fn named(&self, resource: &str, name: &str) -> Result<NamedObject, Failure> {
         let (resource, is_namespaced) = match self.discovery.named(resource) {
             Ok(found) => (found.full_name(), found.is_namespaced),
             // The group of a CRD has a dot.

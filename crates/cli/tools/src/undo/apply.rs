@@ -2,15 +2,17 @@
 //! served, and a webhook may be starting. An object waits as long as something that it may need is missing.
 
 use super::edits;
+use super::helm::Record;
 use super::plan::check_tenant;
 use super::rules::{self, Hold, Phase};
 use super::step::{Action, Former, Progress, Step};
-use super::{CREATE_MANAGER, StepError, Target, UPDATE_MANAGER, finish, volumes};
+use super::{CREATE_MANAGER, REQUESTS_AT_ONCE, StepError, Target, UPDATE_MANAGER, finish, volumes};
 use crate::history_client::collection_path;
+use futures_util::{StreamExt, stream};
 use http::{Method, StatusCode};
 use pintle_command::terminal::progress_bar;
 use pintle_meta::{Map, Object, ObjectMut, Value};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -19,6 +21,8 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Longest wait for a controller to see a held StatefulSet.
 const OBSERVATION_MAX: Duration = Duration::from_secs(10);
+/// Longest wait for a deleted object to give up its name.
+const DELETION_MAX: Duration = Duration::from_secs(120);
 
 /// What the earlier steps of one pass have left missing.
 #[derive(Default)]
@@ -29,6 +33,8 @@ struct Missing {
     data: HashMap<String, String>,
     /// For the former UID of an owner, the title of one of its dependents.
     dependents: HashMap<String, String>,
+    /// For a namespace, the title of an object that is not set back, and so may still use a new one.
+    not_set_back: HashMap<String, String>,
     is_anything: bool,
 }
 
@@ -38,6 +44,11 @@ impl Missing {
         self.is_anything = true;
         if step.former.is("Namespace") && step.is_restored() {
             self.namespaces.push(object.name().to_owned());
+        }
+        if matches!(step.action, Action::Update(_)) || step.displaced.is_some() {
+            for namespace in [object.namespace(), ""] {
+                self.not_set_back.entry(namespace.to_owned()).or_insert_with(|| step.former.title());
+            }
         }
         if step.phase < Phase::Custom {
             self.data.entry(object.namespace().to_owned()).or_insert_with(|| step.former.title());
@@ -53,6 +64,13 @@ impl Missing {
         // Until the namespace is back, its name may be somebody else's.
         if self.namespaces.iter().any(|name| name == namespace) {
             return Some("its namespace was not created".to_owned());
+        }
+        // Nothing uses a record of Helm, and it must go if the one before it is deployed again.
+        if matches!(step.action, Action::Delete) && !keeps_going && Record::of(&step.former).is_none() {
+            let user = self.not_set_back.get(namespace)?;
+            return Some(format!(
+                "it waits for {user}, which may still use it; --keep-going deletes it anyway"
+            ));
         }
         // A StatefulSet that gets its replicas back would create empty claims.
         let may_create =
@@ -73,10 +91,13 @@ impl Missing {
 
 /// Afterwards no step with something to write is only planned.
 pub(super) async fn all(target: Target<'_>, steps: &mut [Step], has_unreadable: bool) {
-    let is_refused: Vec<bool> = steps.iter().map(Step::has_failed).collect();
+    let refused: HashSet<String> =
+        steps.iter().filter(|step| step.has_failed()).map(|step| step.uid().to_owned()).collect();
     let is_open = |step: &Step| {
-        let writes =
-            matches!(step.action, Action::Create | Action::Compare | Action::Update(_) | Action::Delete);
+        let writes = matches!(
+            step.action,
+            Action::Create | Action::Compare | Action::Update(_) | Action::Delete | Action::Retain
+        );
         writes && step.progress != Progress::Done
     };
     let progress = progress_bar(
@@ -92,30 +113,43 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step], has_unreadable: 
         let mut missing = Missing::default();
         let mut may_succeed_later = false;
 
-        for (step, is_refused) in steps.iter_mut().zip(&is_refused).filter(|(step, _)| is_open(step)) {
-            if *is_refused {
-                missing.add(step);
-                continue;
-            }
+        for group in steps.chunk_by_mut(Step::is_independent_of) {
             // A guard comes after all else, but it must not stay away because something else has failed.
-            if step.phase == Phase::Guards && missing.is_anything && may_succeed_later && !is_last_pass {
-                continue;
-            }
-            if let Some(obstacle) = missing.obstacle(step, target.args.keep_going, has_unreadable) {
-                step.fail(obstacle);
-                missing.add(step);
+            if group[0].phase == Phase::Guards && missing.is_anything && may_succeed_later && !is_last_pass {
+                group.iter().filter(|step| is_open(step)).for_each(|step| missing.add(step));
                 continue;
             }
 
-            if let Err(error) = carry_out(target, step, &owners).await {
-                step.fail(error);
-                missing.add(step);
-                may_succeed_later = true;
-            } else {
-                step.progress = Progress::Done;
-                owners.record(step);
-                progress.inc(1);
-                idle_since = Instant::now();
+            let mut ready = Vec::new();
+            for step in group.iter_mut().filter(|step| is_open(step)) {
+                if step.has_failed() && refused.contains(step.uid()) {
+                    missing.add(step);
+                } else if let Some(obstacle) = missing.obstacle(step, target.args.keep_going, has_unreadable)
+                {
+                    step.fail(obstacle);
+                    missing.add(step);
+                } else {
+                    ready.push(step);
+                }
+            }
+
+            let write = async |step: &mut Step| match carry_out(target, step, &owners).await {
+                Ok(()) => {
+                    step.progress = Progress::Done;
+                    progress.inc(1);
+                }
+                Err(error) => step.fail(error),
+            };
+            stream::iter(&mut ready).for_each_concurrent(REQUESTS_AT_ONCE, |step| write(step)).await;
+
+            for step in ready {
+                if step.has_failed() {
+                    missing.add(step);
+                    may_succeed_later = true;
+                } else {
+                    owners.record(step);
+                    idle_since = Instant::now();
+                }
             }
         }
 
@@ -127,9 +161,19 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step], has_unreadable: 
 }
 
 async fn carry_out(target: Target<'_>, step: &mut Step, owners: &finish::Owners) -> Result<(), StepError> {
+    if let Some(displaced) = &step.displaced {
+        let path = step.former.path()?;
+        delete(target, &path, displaced).await?;
+        wait_until_gone(target, &path, displaced).await?;
+    }
+
     match step.action {
+        Action::Retain => return volumes::protect(target, step).await,
         Action::Update(_) => return update(target, step).await,
-        Action::Delete => return delete(target, step).await,
+        Action::Delete => {
+            return delete(target, &step.former.path()?, step.live.as_ref().unwrap_or(&step.former.object))
+                .await;
+        }
         Action::Create if step.live.is_none() => create(target, step, owners).await?,
         _ => {}
     }
@@ -276,16 +320,28 @@ async fn update(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
     Ok(())
 }
 
-async fn delete(target: Target<'_>, step: &Step) -> Result<(), StepError> {
-    let path = step.former.path()?;
-    let Some(live) = target.get(&path).await?.filter(|live| live.uid() == step.uid()) else { return Ok(()) };
-    if step.live.as_ref().is_some_and(|planned| edits::content(planned) != edits::content(&live)) {
+async fn wait_until_gone(target: Target<'_>, path: &str, deleted: &Value) -> Result<(), StepError> {
+    let deadline = Instant::now() + DELETION_MAX;
+    while target.get(path).await?.is_some_and(|live| live.uid() == deleted.uid()) {
+        if Instant::now() > deadline {
+            return Err(StepError::Refused("the object that has its name is still being deleted".to_owned()));
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Deletes an object, unless it is no longer as the plan has seen it.
+async fn delete(target: Target<'_>, path: &str, planned: &Value) -> Result<(), StepError> {
+    let is_to_delete = |live: &Value| live.uid() == planned.uid() && !rules::is_terminating(live);
+    let Some(live) = target.get(path).await?.filter(is_to_delete) else { return Ok(()) };
+    if edits::content(planned) != edits::content(&live) {
         return Err(StepError::Refused("somebody has changed it meanwhile".to_owned()));
     }
 
     let preconditions =
         Value::from([("uid", live.uid().into()), ("resourceVersion", live.resource_version().into())]);
     let options = Value::from([("preconditions", preconditions), ("propagationPolicy", "Background".into())]);
-    target.send(Method::DELETE, &path, &options).await?;
+    target.send(Method::DELETE, path, &options).await?;
     Ok(())
 }

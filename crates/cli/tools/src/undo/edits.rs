@@ -1,11 +1,14 @@
 //! Compares objects field by field, and undoes edits without touching what others have changed since.
 //!
-//! A field is set back only while it still has the value that the edit gave it. For example, if an edit has changed
-//! the image and the replicas, and somebody has scaled the Deployment since, only the image is set back.
+//! A field is set back only if nobody else has changed it since, and it still has the value that the edit gave it. For
+//! example, if an edit has changed the image and the replicas, and somebody has scaled the Deployment since, only the image
+//! is set back.
 
 use super::rules;
+use super::step::as_json;
 use pintle_meta::value::to_json;
 use pintle_meta::{List, Map, Object, ObjectMut, Value};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Most fields that one row names.
@@ -14,9 +17,14 @@ const FIELDS_SHOWN: usize = 6;
 const VALUE_SHOWN: usize = 40;
 
 /// One update of an object.
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Edit {
+    #[serde(with = "as_json")]
     before: Value,
+    #[serde(with = "as_json")]
     after: Value,
+    /// Whether it is somebody else's. Its fields then stay, even if they have the values of an undone edit.
+    is_kept: bool,
     /// Owner references are never set back. If their owner is gone, the garbage collector would delete the object.
     pub(super) changes_owners: bool,
 }
@@ -25,7 +33,11 @@ impl Edit {
     pub(super) fn new(before: &Value, after: &Value) -> Edit {
         let is_same_object = before.uid() == after.uid();
         let changes_owners = is_same_object && before.owner_references() != after.owner_references();
-        Edit { before: content(before), after: content(after), changes_owners }
+        Edit { before: content(before), after: content(after), is_kept: false, changes_owners }
+    }
+
+    pub(super) fn kept(self) -> Edit {
+        Edit { is_kept: true, changes_owners: false, ..self }
     }
 }
 
@@ -92,6 +104,14 @@ impl Undone {
 pub(super) fn undo(edits: &[Edit], current: &Value) -> Undone {
     let mut undone = Undone { object: current.clone(), foreign: BTreeMap::new() };
     for edit in edits.iter().rev() {
+        if edit.is_kept {
+            for path in changed_paths(&edit.before, &edit.after) {
+                // It becomes a conflict only if an earlier edit has changed this field.
+                undone.foreign.entry(path).or_insert(true);
+            }
+            continue;
+        }
+
         let current = undone.object.clone();
         let object = undone.field("", [Some(&current), Some(&edit.before), Some(&edit.after)]);
         undone.object = object.unwrap_or(current);
@@ -104,6 +124,13 @@ pub(super) fn changed_fields(from: &Value, to: &Value, shows_values: bool) -> St
     let mut fields = Vec::new();
     collect_changes("", Some(from), Some(to), shows_values, &mut fields);
     listed(fields)
+}
+
+/// The paths of all fields in which two objects differ.
+fn changed_paths(from: &Value, to: &Value) -> Vec<String> {
+    let mut paths = Vec::new();
+    collect_changes("", Some(from), Some(to), false, &mut paths);
+    paths
 }
 
 fn collect_changes(
@@ -148,7 +175,8 @@ fn short_text(value: Option<&Value>) -> Option<String> {
     (text.chars().count() <= VALUE_SHOWN).then_some(text)
 }
 
-fn listed(mut fields: Vec<String>) -> String {
+/// The first few names, and the number of the others.
+pub(super) fn listed(mut fields: Vec<String>) -> String {
     if fields.len() > FIELDS_SHOWN {
         let more = fields.split_off(FIELDS_SHOWN).len();
         fields.push(format!("and {more} more"));
@@ -297,6 +325,36 @@ mod tests {
 
         let (after, conflict) = undone(&[["{'a':1}", "{'a':2}"], ["{'a':2}", "{'a':3}"]], "{'a':2}");
         assert_eq!((after, conflict.is_some()), (object("{'a':2}"), true));
+    }
+
+    #[test]
+    fn field_returns_to_the_last_value_that_a_kept_edit_gave_it() {
+        let version = |value: u32| object(&format!("{{'data':{{'a':{value}}}}}"));
+
+        // All histories of four edits with three values, and all choices of the undone ones.
+        for history in 0..16_u32 {
+            for choice in 0..16_u32 {
+                let mut edits = Vec::new();
+                let mut value = 0;
+                let mut expected = 0;
+                for position in 0..4 {
+                    let next = (value + 1 + ((history >> position) & 1)) % 3;
+                    let edit = Edit::new(&version(value), &version(next));
+                    if (choice >> position) & 1 == 0 {
+                        edits.push(edit);
+                    } else {
+                        edits.push(edit.kept());
+                        expected = next;
+                    }
+                    value = next;
+                }
+                assert_eq!(
+                    undo(&edits, &version(value)).object,
+                    version(expected),
+                    "{history:04b} {choice:04b}"
+                );
+            }
+        }
     }
 
     #[test]

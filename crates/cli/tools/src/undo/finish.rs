@@ -2,13 +2,13 @@
 //! managers. The second removes the field manager of these commands, which marks an object as unfinished.
 
 use super::step::{Action, Progress, Step};
-use super::{CREATE_MANAGER, StepError, Target, UPDATE_MANAGER};
+use super::{CREATE_MANAGER, StepError, Target, UPDATE_MANAGER, for_each_step};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
 use http::StatusCode;
-use pintle_command::terminal::progress_bar;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
+use pintle_schema::managed_fields::{FieldSet, fields_v1};
 use std::collections::HashMap;
 
 /// Attempts for an object that its controller is changing at the same time.
@@ -114,13 +114,11 @@ async fn live_uid(
 
 pub(super) async fn all(target: Target<'_>, steps: &mut [Step]) {
     let owners = Owners::of(steps);
-    let progress = progress_bar("{msg} {wide_bar} {pos}/{len}", "finishing", steps.len() as u64);
-
-    for step in steps {
-        progress.inc(1);
-        let was_written = step.progress == Progress::Done && !matches!(step.action, Action::Delete);
+    for_each_step("finishing", steps, async |step| {
+        let was_written =
+            step.progress == Progress::Done && !matches!(step.action, Action::Delete | Action::Retain);
         if !was_written && !matches!(step.action, Action::Untouched) {
-            continue;
+            return;
         }
 
         let mut outcome = finish(target, step, &owners).await;
@@ -134,7 +132,8 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step]) {
             step.differences
                 .push(format!("its owner references or field managers were not restored: {error}"));
         }
-    }
+    })
+    .await;
 }
 
 async fn read_and_finish(target: Target<'_>, step: &mut Step, owners: &Owners) -> Result<(), StepError> {
@@ -174,7 +173,11 @@ async fn finish(target: Target<'_>, step: &mut Step, owners: &Owners) -> Result<
     }
 
     // In one patch with the references, the manager of this command would stay.
-    let entries = managed_fields(step, &live, owners);
+    let entries = if step.is_changed_by_others && !step.is_restored() {
+        with_fields_returned(step, &live)
+    } else {
+        managed_fields(step, &live, owners)
+    };
     if step.is_unfinished() && !references.is_waiting && entries != live.meta_list("managedFields") {
         // The server ignores an empty list, and clears the entries for one with an empty entry.
         let entries = if entries.is_empty() { vec![Value::map()] } else { entries };
@@ -187,9 +190,6 @@ async fn finish(target: Target<'_>, step: &mut Step, owners: &Owners) -> Result<
 /// A write makes its client the manager of the fields, so the next apply of Helm or kubectl would conflict. These are
 /// the former entries, and the live ones of those who have written since.
 fn managed_fields(step: &Step, live: &Value, owners: &Owners) -> Vec<Value> {
-    let is_same = |left: &Value, right: &Value| {
-        ["manager", "operation", "subresource"].into_iter().all(|field| left[field] == right[field])
-    };
     let is_undone = |entry: &Value| {
         let manager = entry.text_at(&["manager"]);
         [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager)
@@ -221,4 +221,35 @@ fn managed_fields(step: &Step, live: &Value, owners: &Owners) -> Vec<Value> {
         entries.push(parse(json.as_bytes()).unwrap_or(entry));
     }
     entries
+}
+
+/// The entries of an object that others have edited since. Several users may share a field manager, as with Helm, so its
+/// former entry would lack their fields. Only the fields that were set back return to their former managers.
+fn with_fields_returned(step: &Step, live: &Value) -> Vec<Value> {
+    let fields_of = |entry: &Value| fields_v1::from_document(&entry["fieldsV1"]).unwrap_or_default();
+    let is_own = |entry: &Value| [CREATE_MANAGER, UPDATE_MANAGER].contains(&entry.text_at(&["manager"]));
+    let (own, mut entries): (Vec<Value>, Vec<Value>) =
+        live.meta_list("managedFields").iter().cloned().partition(is_own);
+    let set_back = own.iter().map(fields_of).fold(FieldSet::new(), FieldSet::union);
+
+    for former in step.former.object.meta_list("managedFields").iter().filter(|former| !is_own(former)) {
+        let mut fields = fields_of(former).intersection(&set_back);
+        if fields.is_empty() {
+            continue;
+        }
+
+        let mut entry = former.clone();
+        if let Some(position) = entries.iter().position(|entry| is_same(entry, former)) {
+            entry = entries.remove(position);
+            fields = fields.union(fields_of(&entry));
+        }
+        super::rules::set(&mut entry, &["fieldsV1"], fields_v1::to_document(&fields));
+        entries.push(entry);
+    }
+    entries
+}
+
+/// Whether two entries of `managedFields` are those of one manager.
+fn is_same(left: &Value, right: &Value) -> bool {
+    ["manager", "operation", "subresource"].into_iter().all(|field| left[field] == right[field])
 }

@@ -187,6 +187,7 @@ pub(super) async fn read_changes(
         }
 
         notes.add(page.notes, page.is_incomplete);
+        notes.reach = page.reach;
         // The routine updates of controllers come without their objects, and are most of the changes.
         let is_useless = |change: &ObjectChange| {
             change.is_by_controller && change.action == ChangeAction::Changed && change.after.is_none()

@@ -32,10 +32,12 @@ struct Report<'a> {
     objects: &'a [Row],
     notes: &'a [String],
     is_incomplete: bool,
+    reach: Option<&'a str>,
 }
 
 /// With `--apply`, fails unless every object is as it was.
-pub(super) fn print(work: Work, args: &UndoArgs, is_applied: bool) -> Result<(), Failure> {
+pub(super) fn print(work: &Work, args: &UndoArgs, objection: Option<Failure>) -> Result<(), Failure> {
+    let is_applied = args.apply && objection.is_none();
     let mut rows: Vec<Row> = work.steps.iter().map(|step| row(step, is_applied)).collect();
     let unreadable =
         |text: &String| Row { result: "failed", differences: vec![text.clone()], ..Row::default() };
@@ -49,6 +51,7 @@ pub(super) fn print(work: Work, args: &UndoArgs, is_applied: bool) -> Result<(),
             objects: &rows,
             notes: &notes.sentences,
             is_incomplete: notes.is_incomplete,
+            reach: notes.reach.as_deref(),
         };
         terminal::print(&(printable_json(&serde_json::to_string_pretty(&report).map_err(failed)?) + "\n"))?;
     } else {
@@ -60,8 +63,8 @@ pub(super) fn print(work: Work, args: &UndoArgs, is_applied: bool) -> Result<(),
         terminal::print(&(lines.join("\n") + "\n"))?;
     }
 
-    match work.objection {
-        Some(objection) if args.apply || work.steps.is_empty() => Err(objection),
+    match objection {
+        Some(objection) if args.apply || args.save_plan.is_some() || work.steps.is_empty() => Err(objection),
         Some(objection) => {
             errln!("warning: {objection}");
             Ok(())
@@ -84,6 +87,10 @@ fn row(step: &Step, is_applied: bool) -> Row {
     let is_done = step.progress == Progress::Done;
 
     let mut result = match (&step.action, is_done) {
+        (Action::Create, false) if step.displaced.is_some() => "replace",
+        (Action::Create, true) if step.displaced.is_some() => "replaced",
+        (Action::Retain, false) => "retain",
+        (Action::Retain, true) => "retained",
         (Action::Create, false) => "create",
         (Action::Create, true) => "created",
         (Action::Compare | Action::Untouched, _) => "exists",
@@ -124,14 +131,15 @@ fn cells(row: &Row) -> Vec<String> {
 }
 
 fn summary(steps: &[Step], is_applied: bool, wrong: usize) -> String {
-    let count = |has_action: fn(&Action) -> bool| {
-        let progress = if is_applied { Progress::Done } else { Progress::Planned };
-        steps.iter().filter(|step| has_action(&step.action) && step.progress == progress).count()
+    let progress = if is_applied { Progress::Done } else { Progress::Planned };
+    let count = |is_counted: fn(&Step) -> bool| {
+        steps.iter().filter(|step| is_counted(step) && step.progress == progress).count()
     };
-    let created = count(|action| matches!(action, Action::Create));
+    let created = count(|step| matches!(step.action, Action::Create) && step.displaced.is_none());
     let others = [
-        (count(|action| matches!(action, Action::Update(_))), "update"),
-        (count(|action| matches!(action, Action::Delete)), "delete"),
+        (count(|step| matches!(step.action, Action::Update(_) | Action::Retain)), "update"),
+        (count(|step| step.displaced.is_some()), "replace"),
+        (count(|step| matches!(step.action, Action::Delete)), "delete"),
     ];
 
     let ending = if is_applied { "d" } else { "" };

@@ -5,6 +5,7 @@ use super::edits::content;
 use super::step::Former;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, Value};
+use serde::{Deserialize, Serialize};
 
 /// Metadata that the server sets.
 const SERVER_METADATA: [&str; 7] = [
@@ -58,7 +59,7 @@ const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 const UNDELETED_FROM: &str = "pintle.dev/undeleted-from";
 
 /// The order of creation. Controllers and operators act on each object at once, so what is needed comes first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Phase {
     /// Namespaces and CRDs.
     Containers,
@@ -122,10 +123,27 @@ pub(super) fn is_made_by_controller(former: &Former) -> bool {
     }
 }
 
+/// Whether it describes something outside of the API, which creating it does not bring back. For example, a former
+/// VolumeAttachment would attach a disk to a node that its Pod has left.
+pub(super) fn records_a_fact(former: &Former) -> bool {
+    let kinds = [
+        "Node",
+        "CSINode",
+        "VolumeAttachment",
+        "CSIStorageCapacity",
+        "ResourceSlice",
+        "CertificateSigningRequest",
+    ];
+    kinds.iter().any(|kind| former.is(kind))
+}
+
 /// Whether a deletion without a known user is probably the everyday work of a controller.
 pub(super) fn is_routinely_deleted(former: &Former) -> bool {
     let holds_state = ["Secret", "ConfigMap", "PersistentVolumeClaim"].iter().any(|kind| former.is(kind));
-    is_made_by_controller(former) || has_expired(former) || (former.controller().is_some() && !holds_state)
+    is_made_by_controller(former)
+        || records_a_fact(former)
+        || has_expired(former)
+        || (former.controller().is_some() && !holds_state)
 }
 
 /// Whether deleting it would delete data, or the objects of other people.
@@ -377,20 +395,38 @@ pub(super) fn remove_taken_addresses(service: &mut Value, status: &Value) -> Opt
     let causes = status.items_at(&["details", "causes"]);
     let is_rejected = |field: &str| causes.iter().any(|cause| cause.text_at(&["field"]).contains(field));
 
-    if is_rejected("clusterIPs") && service.take_at(&["spec", "clusterIPs"]).is_some() {
-        service.take_at(&["spec", "clusterIP"]);
-        return Some("with a new ClusterIP, because its former one is taken");
-    }
-    if !is_rejected("nodePort") && !is_rejected("healthCheckNodePort") {
-        return None;
-    }
+    // A taken port for health checks is an internal error, without a field.
+    let has_taken_port = is_rejected("nodePort")
+        || is_rejected("healthCheckNodePort")
+        || status.text_at(&["message"]).contains("HealthCheck NodePort");
 
     let before = service.clone();
-    service.take_at(&["spec", "healthCheckNodePort"]);
-    for port in service.entry_at(&["spec", "ports"])?.as_list_mut()?.make_mut() {
-        port.take_at(&["nodePort"]);
+    let difference = if is_rejected("clusterIPs") {
+        remove_cluster_ips(service);
+        "with a new ClusterIP, because its former one is taken"
+    } else if has_taken_port {
+        remove_node_ports(service);
+        "with new node ports, because a former one is taken"
+    } else {
+        return None;
+    };
+    (*service != before).then_some(difference)
+}
+
+/// A headless Service stays one.
+pub(super) fn remove_cluster_ips(service: &mut Value) {
+    if service.text_at(&["spec", "clusterIP"]) != "None" {
+        remove_all(service, &[&["spec", "clusterIP"], &["spec", "clusterIPs"]]);
     }
-    if *service == before { None } else { Some("with new node ports, because a former one is taken") }
+}
+
+pub(super) fn remove_node_ports(service: &mut Value) {
+    service.take_at(&["spec", "healthCheckNodePort"]);
+    if let Some(ports) = service.entry_at(&["spec", "ports"]).and_then(Value::as_list_mut) {
+        for port in ports.make_mut() {
+            port.take_at(&["nodePort"]);
+        }
+    }
 }
 
 /// A remark for an object that a GitOps tool would change again.

@@ -5,10 +5,12 @@ use super::{CREATE_MANAGER, StepError, UPDATE_MANAGER, rules};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
 use pintle_meta::{Object, Value};
+use serde::{Deserialize, Serialize};
 
 /// An object as history has it.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Former {
+    #[serde(with = "as_json")]
     pub(super) object: Value,
     /// Name of its resource in URLs.
     pub(super) plural: String,
@@ -43,6 +45,7 @@ impl Former {
     }
 }
 
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Action {
     /// It was removed, and is to be created.
     Create,
@@ -60,31 +63,58 @@ pub(super) enum Action {
     Delete,
     /// It is new, and stays.
     Keep,
+    /// It is a volume whose data a deletion is about to erase, and is to get the reclaim policy `Retain`.
+    Retain,
 }
 
-#[derive(PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub(super) enum Progress {
+    #[default]
     Planned,
     /// The action has been carried out, or has been seen to happen.
     Done,
     Failed(String),
 }
 
+/// The undone changes have deleted an object, and have created another one with its name.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Replacement {
+    /// UID of the new object.
+    pub(super) uid: String,
+    /// The last revision before the undone changes.
+    pub(super) last_revision: u64,
+    /// Why the new object must not be deleted.
+    pub(super) obstacle: Option<String>,
+}
+
+/// A saved plan has the fields that come from history. The planner fills in the others.
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Step {
     pub(super) former: Former,
     /// Whether the user has named it. Then it is wanted even if a controller would create it.
     pub(super) is_named: bool,
-    /// Whether the undone changes have deleted it, and have created another object with its name.
-    pub(super) was_replaced: bool,
+    pub(super) replacement: Option<Replacement>,
+    /// Whether somebody else has changed it after the first undone change.
+    pub(super) is_changed_by_others: bool,
     pub(super) action: Action,
+    #[serde(skip)]
     pub(super) progress: Progress,
     /// The object to create, without its owner references.
+    #[serde(skip)]
     pub(super) wanted: Value,
     /// The object of that name as it was last seen.
+    #[serde(skip)]
     pub(super) live: Option<Value>,
     /// Path of a claim's volume, if that is to be bound again.
+    #[serde(skip)]
     pub(super) volume: Option<String>,
+    /// The object that has to be deleted before the create, because it has the name.
+    #[serde(skip)]
+    pub(super) displaced: Option<Value>,
     pub(super) phase: rules::Phase,
+    /// Length of the longest chain of its dependents in its phase.
+    #[serde(skip)]
+    pub(super) height: usize,
     /// Field managers of the edits that are undone.
     pub(super) undone_managers: Vec<String>,
     /// What the reader should know, although the object is as it was.
@@ -99,7 +129,10 @@ impl Step {
             phase: rules::phase(&former),
             former,
             is_named: false,
-            was_replaced: false,
+            replacement: None,
+            is_changed_by_others: false,
+            displaced: None,
+            height: 0,
             action,
             progress: Progress::Planned,
             wanted: Value::Null,
@@ -114,6 +147,26 @@ impl Step {
     /// The UID that it had.
     pub(super) fn uid(&self) -> &str {
         self.former.object.uid()
+    }
+
+    /// Whether two neighbours of a sorted plan may be carried out at the same time. One guard may reject the next one.
+    pub(super) fn is_independent_of(&self, next: &Step) -> bool {
+        let position = |step: &Step| (step.is_new(), step.phase, step.height);
+        position(self) == position(next) && self.phase != rules::Phase::Guards
+    }
+
+    /// Whether the undone changes have created it.
+    pub(super) fn is_new(&self) -> bool {
+        matches!(self.action, Action::Delete | Action::Keep)
+    }
+
+    /// The live object that it is going to delete.
+    pub(super) fn deleted(&self) -> Option<&Value> {
+        match self.action {
+            _ if self.has_failed() => None,
+            Action::Delete => self.live.as_ref(),
+            _ => self.displaced.as_ref(),
+        }
     }
 
     pub(super) fn skip(&mut self, reason: &str) {
@@ -142,5 +195,23 @@ impl Step {
 
         // An object without any field gets no manager.
         entries.iter().any(is_own) || (entries.is_empty() && self.is_restored())
+    }
+}
+
+/// Saves an object as the text of its JSON, which keeps its numbers exact at any depth.
+pub(super) mod as_json {
+    use pintle_meta::Value;
+    use pintle_meta::value::{parse, to_json};
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(in crate::undo) fn serialize<S: Serializer>(value: &Value, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&String::from_utf8_lossy(&to_json(value)))
+    }
+
+    pub(in crate::undo) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Value, D::Error> {
+        parse(String::deserialize(deserializer)?.as_bytes()).map_err(D::Error::custom)
     }
 }

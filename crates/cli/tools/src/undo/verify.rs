@@ -3,7 +3,7 @@
 use super::edits::{self, changed_fields};
 use super::finish::Owners;
 use super::step::{Action, Former, Progress, Step};
-use super::{StepError, Target, rules, volumes};
+use super::{StepError, Target, for_each_step, rules, volumes};
 use pintle_command::terminal::progress_bar;
 use pintle_meta::{Object, Value};
 use std::collections::{HashMap, HashSet};
@@ -27,8 +27,7 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step]) {
         sleep_until(settled).await;
     }
 
-    let progress = progress_bar("{msg} {wide_bar} {pos}/{len}", "reading back", steps.len() as u64);
-    for step in steps {
+    for_each_step("reading back", steps, async |step| {
         if is_done(step) {
             let found = read_back(target, step, &owners).await;
             let found = found.unwrap_or_else(|error| vec![format!("it can't be read back: {error}")]);
@@ -36,8 +35,8 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step]) {
                 found.into_iter().filter(|text| !step.differences.contains(text)).collect();
             step.differences.extend(new);
         }
-        progress.inc(1);
-    }
+    })
+    .await;
 }
 
 /// How the object that has the name of a removed one differs from it.
@@ -48,6 +47,10 @@ pub(super) fn difference(former: &Former, live: &Value) -> Option<String> {
 }
 
 async fn read_back(target: Target<'_>, step: &Step, owners: &Owners) -> Result<Vec<String>, StepError> {
+    if matches!(step.action, Action::Retain) {
+        return Ok(Vec::from_iter(volumes::check_protection(target, step).await?));
+    }
+
     let live = target.get(&step.former.path()?).await?.filter(|live| !rules::is_terminating(live));
     let live = match (&step.action, live) {
         (Action::Delete, Some(_)) => return Ok(vec!["somebody has created it again".to_owned()]),

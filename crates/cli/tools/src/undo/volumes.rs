@@ -6,9 +6,10 @@ use crate::api_client::segment;
 use http::{Method, StatusCode};
 use pintle_meta::{Object, Value};
 
+pub(super) const VOLUMES: &str = "/api/v1/persistentvolumes";
 const VOLUME_NAME: [&str; 2] = ["spec", "volumeName"];
-const CLAIM_UID: [&str; 3] = ["spec", "claimRef", "uid"];
-const RECLAIM_POLICY: [&str; 2] = ["spec", "persistentVolumeReclaimPolicy"];
+pub(super) const CLAIM_UID: [&str; 3] = ["spec", "claimRef", "uid"];
+pub(super) const RECLAIM_POLICY: [&str; 2] = ["spec", "persistentVolumeReclaimPolicy"];
 
 /// Keeps the controller from erasing the disk of a PersistentVolume, which it would do at once if the claim is gone
 /// or has a new UID.
@@ -21,6 +22,28 @@ pub(super) fn retain(volume: &mut Step) {
     }
 }
 
+/// Sets the reclaim policy of an existing volume to `Retain`.
+pub(super) async fn protect(target: Target<'_>, volume: &mut Step) -> Result<(), StepError> {
+    let mut patch = Value::from([("metadata", Value::from([("uid", volume.uid().into())]))]);
+    rules::set(&mut patch, &RECLAIM_POLICY, "Retain".into());
+    volume.live = Some(target.patch(&volume.former.path()?, &patch).await?);
+    Ok(())
+}
+
+/// Why a protected volume may lose its data anyway.
+pub(super) async fn check_protection(target: Target<'_>, volume: &Step) -> Result<Option<String>, StepError> {
+    let live = target.get(&volume.former.path()?).await?.unwrap_or_default();
+    let was_released = |volume: &Value| matches!(volume.text_at(&["status", "phase"]), "Released" | "Failed");
+    let problem = if live.text_at(&RECLAIM_POLICY) != "Retain" {
+        "it is gone, or has another reclaim policy again"
+    } else if volume.live.as_ref().is_some_and(was_released) {
+        "its claim was gone already, so its provisioner may have begun to erase it"
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(problem.to_owned()))
+}
+
 /// Decides which volume a removed claim gets. `restored` are the PersistentVolumes that this run is going to create.
 pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value]) -> Result<(), StepError> {
     let name = claim.former.object.text_at(&VOLUME_NAME).to_owned();
@@ -28,7 +51,7 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
         return Ok(());
     }
 
-    let path = format!("/api/v1/persistentvolumes/{}", segment(&name)?);
+    let path = format!("{VOLUMES}/{}", segment(&name)?);
     let volume = match target.get(&path).await {
         Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
             claim.differences.push(format!("it may stay Pending: you may not read its volume {name}"));
@@ -44,7 +67,7 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
     let is_free = !volume.is_null() && bound_to.is_empty();
     let is_bound_again = claim.live.as_ref().is_some_and(|live| live.uid() == bound_to);
 
-    if is_released && target.args.rebind_volumes {
+    if is_released && target.args.choices.rebind_volumes {
         claim.remarks.push(format!("with its retained volume {name}"));
         claim.volume = Some(path);
     } else if is_released {
@@ -112,7 +135,7 @@ pub(super) async fn check(
         return Ok(None);
     }
 
-    let volume = target.get(&format!("/api/v1/persistentvolumes/{}", segment(name)?)).await?;
+    let volume = target.get(&format!("{VOLUMES}/{}", segment(name)?)).await?;
     let is_its_own = volume.is_some_and(|volume| ["", live.uid()].contains(&volume.text_at(&CLAIM_UID)));
     Ok((!is_its_own).then(|| format!("its volume {name} is not bound to it")))
 }

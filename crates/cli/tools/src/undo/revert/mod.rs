@@ -1,17 +1,18 @@
 //! `pintle revert`: undoes the edits and deletions of an object, in a namespace, or by one user since a moment.
 
+mod releases;
 mod selection;
 mod steps;
 
+use super::helm::{Record, UNSEEN_OBJECTS};
 use super::removals::{changes_while_collected, read_changes};
 use super::step::Step;
-use super::{UndoArgs, Work};
+use super::{Origin, UndoArgs, Work, caller};
 use crate::history_client::{HistoryClient, NamedObject, Needs, Notes, SourceArgs, parse_when, since};
 use clap::{ArgGroup, Args};
-use http::Method;
 use pintle_command::failure::Failure;
 use pintle_command::runtime;
-use pintle_meta::{Object, Value};
+use pintle_meta::Object;
 use pintle_reports::history::{ObjectChange, When};
 use selection::{Role, Selection};
 use std::collections::HashSet;
@@ -24,16 +25,20 @@ Examples:
   pintle revert namespace/shop --since 2h --apply
   pintle revert --user system:serviceaccount:ci:deploy --since 1h --apply
   pintle revert -A --since 2h --all-users --archive s3://backups/prod
+  pintle revert namespace/shop --since 2h --save-plan plan.json
+  pintle revert --plan plan.json --apply
 
 Without --apply, it only prints a plan. It never overwrites a later change by
-somebody else, and it deletes nothing without --delete-created. It succeeds only
-if it has read all objects back and found them as they were.
+somebody else. Without --delete-created, it deletes only Helm's records of the
+undone upgrades. It succeeds only if it has read all objects back and found them
+as they were.
 A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
 /// Arguments of `pintle revert`.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("scope").args(["object", "namespace", "all_namespaces", "user"]).required(true).multiple(true))]
+#[command(group = ArgGroup::new("scope").args(["object", "namespace", "all_namespaces", "user", "plan"]).required(true).multiple(true))]
+#[command(group = ArgGroup::new("selection").args(["all_namespaces", "since", "until", "user", "field_manager", "all_users", "delete_created"]).multiple(true).conflicts_with("plan"))]
 pub struct RevertArgs {
     /// A namespace with its objects, or one object; by default all of --namespace, or of the cluster
     #[arg(value_name = "RESOURCE/NAME", num_args = 1..=2)]
@@ -43,7 +48,8 @@ pub struct RevertArgs {
     all_namespaces: bool,
     /// Undo the changes after this moment: 20m, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812
     #[arg(long, visible_alias = "to", alias = "at", value_name = "TIME", value_parser = parse_when)]
-    since: When,
+    #[arg(required_unless_present = "plan")]
+    since: Option<When>,
     /// Keep the changes after this moment
     #[arg(long, value_name = "TIME", value_parser = parse_when)]
     until: Option<When>,
@@ -57,7 +63,7 @@ pub struct RevertArgs {
     /// Undo the changes of everybody; needed if several users have made them
     #[arg(long, conflicts_with_all = ["user", "field_manager"])]
     all_users: bool,
-    /// Delete the objects that the changes have created, unless data or older objects would go with them
+    /// Delete or replace the objects that the changes have created, unless data or older objects would go with them
     #[arg(long)]
     delete_created: bool,
     #[command(flatten)]
@@ -75,26 +81,74 @@ pub fn run(args: &RevertArgs) -> Result<(), Failure> {
 }
 
 async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
-    check_period(args.since, args.until)?;
+    if let Some(path) = &args.undo.plan {
+        return super::run_file(path, &args.source, &args.undo).await;
+    }
+    let start = args.since.expect("clap requires it without --plan");
+    check_period(start, args.until)?;
 
     let mut notes = Notes::default();
     let client = HistoryClient::connect(&args.source, Needs::Cluster, &mut notes).await?;
     let scope = Scope::of(&client, args)?;
-    let changes = scope.read(&client, args, &mut notes).await?;
+    let mut changes = scope.read(&client, start, &mut notes).await?;
 
     let selection = Selection { args, scope: &scope, caller: caller(&client, &args.undo).await };
+    if matches!(scope, Scope::Namespace(_)) {
+        add_changes_of_releases(&client, &selection, &mut changes, &mut notes).await?;
+    }
     let roles = selection.roles(&changes, &mut notes)?;
     let steps = steps::make(&changes, &roles, &scope, args)?;
 
     let until = args.until.map(|until| format!(" until {until}")).unwrap_or_default();
     let work = Work {
-        heading: format!("The changes since {}{until}:", args.since),
+        heading: format!("The changes since {start}{until}:"),
         unreadable: unreadable(&changes, &roles, &steps),
-        objection: selection.objection(&changes, &roles),
         steps,
         notes,
+        has_secrets: true,
     };
-    super::run(&client, &args.undo, work).await
+    let origin = Origin::History {
+        fixed_flags: fixed_period(&changes, &roles),
+        objection: selection.objection(&changes, &roles),
+    };
+    super::run(&client, &args.undo, work, origin).await
+}
+
+/// A chart may have objects anywhere. So if a run of Helm is selected, this adds the changes of the whole cluster since.
+async fn add_changes_of_releases(
+    client: &HistoryClient,
+    selection: &Selection<'_>,
+    changes: &mut Vec<ObjectChange>,
+    notes: &mut Notes,
+) -> Result<(), Failure> {
+    let roles = selection.roles(changes, &mut Notes::default())?;
+    let first = changes
+        .iter()
+        .zip(roles)
+        .find(|(change, role)| *role == Role::Selected && Record::of_change(change).is_some());
+    let Some((first, _)) = first else { return Ok(()) };
+
+    let parameters = vec![("allNamespaces", "true".to_owned()), since(When::Revision(first.revision))];
+    let mut of_cluster = Notes::default();
+    let (elsewhere, _) = read_changes(client, parameters, true, &mut of_cluster, |_| false).await?;
+    if of_cluster.is_incomplete {
+        notes.add([UNSEEN_OBJECTS.to_owned()], true);
+    }
+    changes.extend(elsewhere);
+    sort_without_duplicates(changes);
+    Ok(())
+}
+
+fn sort_without_duplicates(changes: &mut Vec<ObjectChange>) {
+    changes.sort_by(|left, right| (left.revision, left.key()).cmp(&(right.revision, right.key())));
+    changes.dedup_by(|left, right| left.revision == right.revision && left.key() == right.key());
+}
+
+/// `--since 1h` moves on while somebody reads the plan, and the user may make further changes.
+fn fixed_period(changes: &[ObjectChange], roles: &[Role]) -> Option<String> {
+    let first = &changes[roles.iter().position(|role| *role == Role::Selected)?];
+    let last = &changes[roles.iter().rposition(|role| *role == Role::Selected)?];
+    Some(format!("--since revision={} --until revision={}", first.revision - 1, last.revision))
 }
 
 /// Rejects a period that ends before it starts, which would look as if nothing had changed. At 03:05, that is so for
@@ -107,17 +161,6 @@ fn check_period(since: When, until: Option<When>) -> Result<(), Failure> {
         )),
         _ => Ok(()),
     }
-}
-
-/// Name of the user who runs the command. Without it, the changes of an earlier run count as somebody else's.
-async fn caller(client: &HistoryClient, args: &UndoArgs) -> Option<String> {
-    let review = Value::from([
-        ("apiVersion", "authentication.k8s.io/v1".into()),
-        ("kind", "SelfSubjectReview".into()),
-    ]);
-    let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
-    let review = super::Target::new(client, args).send(Method::POST, path, &review).await.ok()?;
-    Some(review.text_at(&["status", "userInfo", "username"]).to_owned())
 }
 
 /// The changes that can't be decoded and are selected, and such deletions beside the objects that are brought back.
@@ -181,7 +224,7 @@ impl Scope {
     async fn read(
         &self,
         client: &HistoryClient,
-        args: &RevertArgs,
+        start: When,
         notes: &mut Notes,
     ) -> Result<Vec<ObjectChange>, Failure> {
         let everywhere = ("allNamespaces", "true".to_owned());
@@ -193,7 +236,7 @@ impl Scope {
             }
             Scope::Object(named) => vec![("namespace", named.namespace.clone())],
         };
-        parameters.push(since(args.since));
+        parameters.push(since(start));
         // Even a plan needs the values of Secrets, to compare them. It never prints them.
         let (mut changes, _) = read_changes(client, parameters, true, notes, |_| false).await?;
         if matches!(self, Scope::Cluster) {
@@ -207,8 +250,7 @@ impl Scope {
         let gone = changes.iter().rfind(is_deletion).map(|change| change.time);
         if let (Some(begun), Some(gone)) = (begun, gone) {
             changes.extend(changes_while_collected(client, begun - 1, gone, true, notes).await?);
-            changes.sort_by(|left, right| (left.revision, left.key()).cmp(&(right.revision, right.key())));
-            changes.dedup_by(|left, right| left.revision == right.revision && left.key() == right.key());
+            sort_without_duplicates(&mut changes);
         }
         Ok(changes)
     }

@@ -1,9 +1,9 @@
 //! Which changes are undone. What controllers have changed is never selected, because they follow by themselves.
 
-use super::{RevertArgs, Scope};
+use super::{RevertArgs, Scope, releases};
 use crate::history_client::Notes;
 use crate::undo::removals::{Removal, former_of};
-use crate::undo::{CREATE_MANAGER, UPDATE_MANAGER, rules};
+use crate::undo::{CREATE_MANAGER, UPDATE_MANAGER, helm, rules};
 use pintle_command::failure::Failure;
 use pintle_command::terminal::printable;
 use pintle_reports::history::{ChangeAction, ObjectChange, When};
@@ -31,7 +31,6 @@ impl Selection<'_> {
     /// The role of each change. Adds notes on those that may be wanted, but are not selected.
     pub(super) fn roles(&self, changes: &[ObjectChange], notes: &mut Notes) -> Result<Vec<Role>, Failure> {
         let mut roles = Vec::new();
-        let mut unattributed = 0;
         let mut routine_deletions = 0;
         let mut removed = HashSet::new();
 
@@ -54,12 +53,15 @@ impl Selection<'_> {
                 removed.insert(change.key());
             }
 
-            let may_match = !self.args.user.is_empty() || change.managers.is_empty();
-            unattributed +=
-                usize::from(is_wanted && role == Role::Foreign && change.author.is_none() && may_match);
             routine_deletions += usize::from(is_wanted && is_routine && change.is_removal());
         }
 
+        if !matches!(self.scope, Scope::Object(_)) {
+            releases::select_whole(changes, &mut roles, |change| self.is_early_enough(change))?;
+        }
+
+        let foreign = changes.iter().zip(&roles).filter(|(_, role)| **role == Role::Foreign);
+        let unattributed = foreign.filter(|(change, _)| self.may_be_wanted(change)).count();
         if unattributed > 0 {
             let note = format!(
                 "{unattributed} of the changes have no known user, and are not undone. kube-apiserver records no users, \
@@ -68,11 +70,17 @@ impl Selection<'_> {
             notes.add([note], true);
         }
         if routine_deletions > 0 {
-            let note =
-                "A deleted object that had a controller comes back only with its owner, or if you name it.";
+            let note = "What controllers delete every day, such as Pods, Nodes and VolumeAttachments, comes back only \
+                        with its owner, or if you name it.";
             notes.add([note.to_owned()], false);
         }
         Ok(roles)
+    }
+
+    /// Whether the flags might select the change if its user were known.
+    fn may_be_wanted(&self, change: &ObjectChange) -> bool {
+        let may_match = !self.args.user.is_empty() || change.managers.is_empty();
+        self.scope.contains(change) && self.is_early_enough(change) && change.author.is_none() && may_match
     }
 
     fn is_early_enough(&self, change: &ObjectChange) -> bool {
@@ -91,7 +99,8 @@ impl Selection<'_> {
 
         let is_by_user =
             change.author.as_ref().is_some_and(|author| users.iter().any(|user| author.is(user)));
-        let is_by_manager = change.managers.iter().any(|manager| managers.contains(manager));
+        let is_by_manager = change.managers.iter().any(|manager| managers.contains(manager))
+            || (helm::is_among(managers) && helm::is_among(&change.managers));
         let is_anonymous_deletion = change.author.is_none() && change.is_removal() && !managers.is_empty();
         is_by_user || is_by_manager || is_anonymous_deletion
     }
@@ -129,7 +138,9 @@ impl Selection<'_> {
 
         // History begins too early rather than too late, for example with all changes before a server's start.
         let first = &changes[first];
-        if !first.is_time_exact && matches!(self.args.since, When::Time(since) if first.earliest < since) {
+        if !first.is_time_exact
+            && matches!(self.args.since, Some(When::Time(since)) if first.earliest < since)
+        {
             let help = format!(
                 "choose a revision with `pintle history`; --since revision={} undoes all of these changes",
                 first.revision - 1

@@ -1,22 +1,25 @@
 //! Turns the selected changes of each object into one step. What controllers have deleted comes back with the change
 //! that caused it.
 
+use super::releases::Releases;
 use super::selection::Role;
 use super::{RevertArgs, Scope};
 use crate::undo::edits::{self, Edit};
 use crate::undo::removals::{Removal, caused_by, former_of, removals_in};
 use crate::undo::rules;
-use crate::undo::step::{Action, Former, Step};
+use crate::undo::step::{Action, Former, Replacement, Step};
 use pintle_command::failure::Failure;
 use pintle_meta::{Object, ObjectMut, Value};
 use pintle_reports::history::{ChangeAction, ObjectChange};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// Something that happened to one object, and is to be undone.
+/// Something that happened to one object.
 enum Event {
     Created(Former),
     Edited(Former, Edit),
     Removed(Former),
+    /// The only event that is not undone.
+    EditedByOthers(Edit),
 }
 
 /// The events of one object, oldest first.
@@ -68,8 +71,11 @@ pub(super) fn make(
         }
     }
 
+    add_edits_of_others(&mut by_object, with_role(Role::Foreign))?;
+    let releases =
+        if matches!(scope, Scope::Object(_)) { Releases::default() } else { Releases::of(changes, roles) };
     let last_foreign: HashMap<_, _> = with_role(Role::Foreign).map(|change| (change.key(), change)).collect();
-    let guardians = if args.delete_created { guardians(changes)? } else { HashSet::new() };
+    let guardians = if args.delete_created { guardians(changes, roles)? } else { HashSet::new() };
     let of_undone_edits = replica_sets_of_edits(changes, roles)?;
     let mut steps = Vec::new();
     for (key, mut events) in by_object {
@@ -90,7 +96,7 @@ pub(super) fn make(
         // Such a namespace has no step of its own, so the plan would not notice that it may have another tenant.
         let recreated_at = recreated_namespaces.get(&first.namespace);
         let is_from_former_namespace = recreated_at.is_some_and(|revision| first.revision < *revision);
-        let has_consent = args.undo.into_recreated_namespace || matches!(scope, Scope::Object(_));
+        let has_consent = args.undo.choices.into_recreated_namespace || matches!(scope, Scope::Object(_));
         if matches!(step.action, Action::Create | Action::Update(_))
             && is_from_former_namespace
             && !has_consent
@@ -100,16 +106,43 @@ pub(super) fn make(
             step.differences.push(reason.to_owned());
         }
 
+        // For a single cluster-scoped object, the changes of its dependents were not read.
+        let has_unknown_dependents = step.is_named && first.namespace.is_empty();
+        let new_uid = step.replacement.as_ref().map_or(step.uid(), |replacement| &replacement.uid);
+        let may_hold_data =
+            guardians.contains(new_uid) || rules::holds_data(&step.former) || has_unknown_dependents;
+        let obstacle = obstacle_to_deletion(&step, may_hold_data);
+
+        releases.decide(&mut step);
         if matches!(step.action, Action::Keep) {
-            // For a single cluster-scoped object, the changes of its dependents were not read.
-            let has_unknown_dependents = step.is_named && first.namespace.is_empty();
-            let may_hold_data =
-                guardians.contains(step.uid()) || rules::holds_data(&step.former) || has_unknown_dependents;
-            decide_on_new_object(&mut step, args, may_hold_data, foreign.is_some());
+            decide_on_new_object(&mut step, args, obstacle);
+        } else if let Some(replacement) = &mut step.replacement {
+            let consent = (!args.delete_created)
+                .then(|| "--delete-created deletes the new object, and creates the former one".to_owned());
+            replacement.obstacle =
+                obstacle.map(|reason| format!("the new object stays, because {reason}")).or(consent);
+            replacement.last_revision = first.revision - 1;
         }
+        releases.name_disagreement(&mut step);
         steps.push(step);
     }
     Ok(steps)
+}
+
+/// Adds the edits that others have made after the first undone event of an object.
+fn add_edits_of_others<'a>(
+    by_object: &mut BTreeMap<(&'a str, &'a str), Events<'a>>,
+    foreign: impl Iterator<Item = &'a ObjectChange>,
+) -> Result<(), Failure> {
+    for change in foreign {
+        if let Some(events) = by_object.get_mut(&change.key())
+            && events.iter().any(|(earlier, _)| earlier.revision < change.revision)
+            && let Some(Event::Edited(_, edit)) = write_event(change)?
+        {
+            events.push((change, Event::EditedByOthers(edit.kept())));
+        }
+    }
+    Ok(())
 }
 
 /// The event of a create or an update. What happens to an object during its deletion is part of that deletion.
@@ -186,16 +219,18 @@ impl ScaleDown {
     }
 }
 
-/// UIDs of the objects whose deletion would let the garbage collector delete data, or an object that is not new.
-fn guardians(changes: &[ObjectChange]) -> Result<HashSet<String>, Failure> {
+/// UIDs of the objects whose deletion would let the garbage collector delete data, an older object, or somebody else's.
+fn guardians(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>, Failure> {
     let mut owners: HashMap<String, Vec<String>> = HashMap::new();
     let mut new = HashSet::new();
     let mut pending = Vec::new();
 
-    for change in changes {
+    for (change, role) in changes.iter().zip(roles) {
         let Some(former) = former_of(change, change.after.as_deref())? else { continue };
         let uid = former.object.uid().to_owned();
-        if change.action == ChangeAction::Created {
+        // An operator makes objects for their controlling owner.
+        let is_of_others = *role == Role::Foreign && former.controller().is_none();
+        if change.action == ChangeAction::Created && !is_of_others {
             new.insert(uid.clone());
         }
         if !new.contains(&uid) || rules::holds_data(&former) {
@@ -214,14 +249,20 @@ fn guardians(changes: &[ObjectChange]) -> Result<HashSet<String>, Failure> {
     Ok(guardians)
 }
 
-fn decide_on_new_object(step: &mut Step, args: &RevertArgs, may_hold_data: bool, is_changed_by_others: bool) {
+/// Why an object that the undone changes have created must not be deleted.
+fn obstacle_to_deletion(step: &Step, may_hold_data: bool) -> Option<&'static str> {
+    if may_hold_data {
+        Some("data or older objects may go with it")
+    } else {
+        step.is_changed_by_others.then_some("somebody else has changed it since")
+    }
+}
+
+fn decide_on_new_object(step: &mut Step, args: &RevertArgs, obstacle: Option<&str>) {
     if !args.delete_created {
         step.remarks.insert(0, "it is new; --delete-created deletes it".to_owned());
-    } else if may_hold_data {
-        step.differences
-            .push("it is new, but data or older objects may go with it; delete it yourself".to_owned());
-    } else if is_changed_by_others {
-        step.differences.push("it is new, but somebody else has changed it since".to_owned());
+    } else if let Some(reason) = obstacle {
+        step.differences.push(format!("it is new, but {reason}"));
     } else {
         step.action = Action::Delete;
     }
@@ -229,9 +270,10 @@ fn decide_on_new_object(step: &mut Step, args: &RevertArgs, may_hold_data: bool,
 
 /// `foreign` is the last change of somebody else after the first event.
 fn step_for(events: Events<'_>, foreign: Option<&ObjectChange>, args: &RevertArgs) -> Option<Step> {
-    let by_people = events.iter().filter(|(change, _)| !change.is_by_controller);
+    let undone = events.iter().filter(|(_, event)| !matches!(event, Event::EditedByOthers(_)));
+    let by_people = undone.clone().filter(|(change, _)| !change.is_by_controller);
     let authors: BTreeSet<String> = by_people.filter_map(|(change, _)| name_of(change)).collect();
-    let managers = events.iter().flat_map(|(change, _)| change.managers.clone()).collect();
+    let managers = undone.flat_map(|(change, _)| change.managers.clone()).collect();
 
     let mut step = None;
     for (_, event) in events {
@@ -239,6 +281,7 @@ fn step_for(events: Events<'_>, foreign: Option<&ObjectChange>, args: &RevertArg
     }
     let mut step = step?;
     step.undone_managers = managers;
+    step.is_changed_by_others = foreign.is_some();
 
     if !authors.is_empty() && args.user.len() != 1 {
         step.remarks.push(format!("by {}", Vec::from_iter(authors).join(", ")));
@@ -262,12 +305,13 @@ fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Optio
             Event::Created(former) => Step::new(former, Action::Keep),
             Event::Edited(former, edit) => Step::new(former, Action::Update(vec![edit])),
             Event::Removed(former) => Step::new(former, Action::Create),
+            Event::EditedByOthers(_) => return None,
         });
     };
 
     match (&mut step.action, event) {
         (Action::Keep, Event::Removed(_)) => return None,
-        (Action::Update(edits), Event::Edited(_, edit)) => edits.push(edit),
+        (Action::Update(edits), Event::Edited(_, edit) | Event::EditedByOthers(edit)) => edits.push(edit),
         (Action::Update(edits), Event::Removed(mut former)) => {
             let undone = edits::undo(edits, &former.object);
             step.differences.extend(undone.conflict());
@@ -288,7 +332,7 @@ fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Optio
 
 /// A deletion and a creation, as by `kubectl replace --force`, are undone like an edit.
 fn undo_replacement(step: &mut Step, created: &Former) {
-    step.was_replaced = true;
+    step.replacement = Some(Replacement { uid: created.object.uid().to_owned(), ..Replacement::default() });
     let mut before = step.former.object.clone();
     step.differences.extend(rules::lasting_difference(&step.former));
     if step.former.is_custom && !before["status"].is_empty() {

@@ -1,11 +1,24 @@
-//! Finds out what is to be done with each object, and in which order. It only reads.
+//! Finds out what is to be done with each object, and in which order. It changes nothing.
 
-use super::edits::{self, changed_fields};
+mod collected;
+mod dependents;
+mod dry_runs;
+mod file;
+mod later_changes;
+mod preconditions;
+mod rescue;
+mod updates;
+
+pub(super) use file::PlanFile;
+pub(super) use preconditions::Preconditions;
+
+use super::helm::Record;
 use super::rules::{self, Phase};
 use super::step::{Action, Step};
-use super::{StepError, Target, verify, volumes};
+use super::{REQUESTS_AT_ONCE, StepError, Target, Work, verify, volumes};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use http::StatusCode;
 use pintle_command::terminal::progress_bar;
 use pintle_meta::{Object, Value};
@@ -14,33 +27,95 @@ use std::collections::{HashMap, HashSet};
 /// Owners that are followed from one object. References may form a circle.
 const OWNERS_MAX: usize = 32;
 
-/// Completes the steps, and sorts them into the order in which they are carried out.
-pub(super) async fn make(target: Target<'_>, steps: &mut Vec<Step>) -> Result<(), StepError> {
+/// Completes the steps, and sorts them into the order in which they are carried out. Returns those for existing objects
+/// that the user has left out.
+pub(super) async fn make(
+    target: Target<'_>,
+    work: &mut Work,
+    saved: Option<&Preconditions>,
+) -> Result<Vec<Step>, StepError> {
+    let steps = &mut work.steps;
+    let skipped = &target.args.choices.skip;
+    let mut left_out = leave_out(steps, skipped);
     leave_to_controllers(steps);
     sort(steps);
 
+    plan_steps(target, steps).await?;
+    skip_workloads_of_other_owners(steps);
+    dependents::hold_back(steps, &left_out);
+    check_namespaces(target, steps).await?;
+
+    let mut rescues = rescue::steps_for(target, steps, &mut work.notes).await?;
+    left_out.extend(leave_out(&mut rescues, skipped));
+    steps.splice(..0, rescues);
+
+    if let Some(preconditions) = saved {
+        preconditions.check(target, steps).await?;
+    }
+    collected::check(target, steps, &left_out).await;
+    dependents::hold_back(steps, &left_out);
+    skip_pods_of_living_owners(steps);
+
+    let titles: HashSet<String> = steps.iter().chain(&left_out).map(|step| step.former.title()).collect();
+    if let Some(unknown) = skipped.iter().find(|title| !titles.contains(*title)) {
+        return Err(StepError::Refused(format!(
+            "the plan has no row {unknown:?}; name a row as it is printed, such as --skip 'Secret shop/db'"
+        )));
+    }
+
+    // With --apply, the writes themselves tell.
+    if !target.args.apply {
+        dry_runs::creates_and_deletions(target, steps).await;
+    }
+    Ok(left_out)
+}
+
+/// A removed object stays in the plan, so that its dependents are skipped with it. The others are returned.
+fn leave_out(steps: &mut Vec<Step>, titles: &[String]) -> Vec<Step> {
+    let is_left_out = |step: &Step| titles.contains(&step.former.title());
+    let mut existing: Vec<Step> =
+        steps.extract_if(.., |step| is_left_out(step) && !step.is_restored()).collect();
+
+    for step in steps.iter_mut().filter(|step| is_left_out(step)).chain(&mut existing) {
+        step.remarks.clear();
+        step.differences.clear();
+        step.skip("--skip leaves it out");
+        if Record::of(&step.former).is_some() {
+            step.differences
+                .push("without this row, Helm may take another revision for the deployed one".to_owned());
+        }
+    }
+    existing
+}
+
+async fn plan_steps(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepError> {
     let crds: Vec<Value> = objects_of(steps, "CustomResourceDefinition");
     let progress = progress_bar("{msg} {wide_bar} {pos}/{len}", "planning", steps.len() as u64);
     let mut restored_volumes = Vec::new();
 
-    for step in steps.iter_mut().filter(|step| !matches!(step.action, Action::Skip)) {
-        match plan_step(target, step, &crds, &restored_volumes).await {
-            Err(StepError::Refused(reason)) => step.fail(reason),
-            other => other?,
-        }
-        if step.former.is("PersistentVolume") && matches!(step.action, Action::Create) {
-            restored_volumes.push(step.wanted.clone());
-        }
-        progress.inc(1);
-    }
+    for group in steps.chunk_by_mut(Step::is_independent_of) {
+        let plan = async |step: &mut Step| -> Result<(), StepError> {
+            match plan_step(target, step, &crds, &restored_volumes).await {
+                Err(StepError::Refused(reason)) => step.fail(reason),
+                other => other?,
+            }
+            progress.inc(1);
+            Ok(())
+        };
+        let wanted = group.iter_mut().filter(|step| !matches!(step.action, Action::Skip));
+        stream::iter(wanted).map(plan).buffer_unordered(REQUESTS_AT_ONCE).try_collect::<()>().await?;
 
-    skip_workloads_of_other_owners(steps);
-    skip_pods_of_living_owners(steps);
-    check_namespaces(target, steps).await
+        let volumes = group
+            .iter()
+            .filter(|step| step.former.is("PersistentVolume") && matches!(step.action, Action::Create));
+        restored_volumes.extend(volumes.map(|step| step.wanted.clone()));
+    }
+    Ok(())
 }
 
 fn objects_of(steps: &[Step], kind: &str) -> Vec<Value> {
-    steps.iter().filter(|step| step.former.is(kind)).map(|step| step.former.object.clone()).collect()
+    let wanted = steps.iter().filter(|step| step.former.is(kind) && !matches!(step.action, Action::Skip));
+    wanted.map(|step| step.former.object.clone()).collect()
 }
 
 /// Decides which removed objects are not created.
@@ -62,6 +137,9 @@ fn leave_to_controllers(steps: &mut [Step]) {
         } else if former.is("Pod") && rules::has_finished(former) {
             step.action = Action::Skip;
             step.differences.push("it had finished, and would run again; name it to get it back".to_owned());
+        } else if rules::records_a_fact(former) && former.object.owner_references().is_empty() {
+            step.action = Action::Skip;
+            step.differences.push("what it describes may be gone; name it to get it back".to_owned());
         } else if rules::is_made_by_controller(former)
             || (former.is("Endpoints") && has_selector(&former.object))
         {
@@ -122,10 +200,8 @@ fn sort(steps: &mut Vec<Step>) {
     }
 
     let mut ranked: Vec<_> = ranks.into_iter().zip(std::mem::take(steps)).collect();
-    ranked.sort_by_cached_key(|(rank, step)| {
-        (matches!(step.action, Action::Delete | Action::Keep), *rank, step.former.title())
-    });
-    steps.extend(ranked.into_iter().map(|((phase, _), step)| Step { phase, ..step }));
+    ranked.sort_by_cached_key(|(rank, step)| (step.is_new(), *rank, step.former.title()));
+    steps.extend(ranked.into_iter().map(|((phase, height), step)| Step { phase, height, ..step }));
 }
 
 async fn plan_step(
@@ -154,12 +230,13 @@ async fn plan_step(
         }
         Action::Await if is_same_object && !is_terminating => step.action = Action::Untouched,
         Action::Create | Action::Update(_) if is_terminating => {
-            return Err(StepError::Refused("it is still being deleted; wait until it is gone".to_owned()));
+            let reason =
+                "it is still being deleted, which can't be stopped; it can come back once it is gone";
+            return Err(StepError::Refused(reason.to_owned()));
         }
         Action::Create if is_same_object => {
             step.action = Action::Untouched;
-            // A plan has no values of Secrets.
-            let is_comparable = target.args.apply || !step.former.is("Secret");
+            let is_comparable = target.has_secrets || !step.former.is("Secret");
             if is_comparable
                 && step.live.as_ref().is_some_and(|live| verify::difference(&step.former, live).is_some())
             {
@@ -170,25 +247,8 @@ async fn plan_step(
         }
         Action::Create => plan_creation(target, step, restored_volumes).await?,
         Action::Update(undone_edits) => {
-            let Some(live) = &step.live else {
-                let reason = "somebody else has deleted it since; undelete it, and run this command again";
-                return Err(StepError::Refused(reason.to_owned()));
-            };
-            if step.was_replaced {
-                check_tenant(target, step, live)?;
-            }
-
-            let undone = edits::undo(undone_edits, live);
-            if undone_edits.iter().any(|edit| edit.changes_owners) {
-                step.differences.push("its owner references are not set back".to_owned());
-            }
-            step.differences.extend(undone.conflict());
-            let fields = changed_fields(live, &undone.object, !step.former.is("Secret"));
-            if fields.is_empty() {
-                step.action = Action::Untouched;
-            } else {
-                step.remarks.insert(0, fields);
-            }
+            let undone_edits = undone_edits.clone();
+            updates::plan(target, step, &undone_edits).await?;
         }
         _ => {}
     }
@@ -200,7 +260,7 @@ async fn plan_creation(
     step: &mut Step,
     restored_volumes: &[Value],
 ) -> Result<(), StepError> {
-    step.wanted = rules::for_create(&step.former, !target.args.no_status);
+    step.wanted = rules::for_create(&step.former, !target.args.choices.no_status);
     step.differences.extend(rules::lasting_difference(&step.former));
 
     if let Some(live) = &step.live {
@@ -273,7 +333,7 @@ fn remark_on_status(target: Target<'_>, step: &Step) -> Option<&'static str> {
         return None;
     }
 
-    Some(match (target.args.no_status, target.is_pintle) {
+    Some(match (target.args.choices.no_status, target.is_pintle) {
         (true, _) => "without its status, so its operator may repeat finished work",
         (false, true) => "with its status",
         (false, false) => {
@@ -285,7 +345,7 @@ fn remark_on_status(target: Target<'_>, step: &Step) -> Option<&'static str> {
 /// Fails if `live` only has the name of this Namespace: it must not get the Secrets of an earlier tenant.
 pub(super) fn check_tenant(target: Target<'_>, step: &Step, live: &Value) -> Result<(), StepError> {
     let is_recreated = step.former.is("Namespace") && !rules::is_same_namespace(&step.former.object, live);
-    if is_recreated && !target.args.into_recreated_namespace {
+    if is_recreated && !target.args.choices.into_recreated_namespace {
         return Err(StepError::NamespaceRecreated(step.former.object.name().to_owned()));
     }
     Ok(())
@@ -348,17 +408,7 @@ fn skip_workloads_of_other_owners(steps: &mut [Step]) {
     };
     let others: HashSet<String> = steps.iter().filter(is_another).map(|step| step.uid().to_owned()).collect();
 
-    for step in steps
-        .iter_mut()
-        .filter(|step| matches!(step.action, Action::Create) && step.phase == Phase::Workloads)
-    {
-        if step.former.controller().is_some_and(|owner| others.contains(owner.text_at(&["uid"]))) {
-            step.action = Action::Skip;
-            step.differences.push(
-                "it is not created, because its owner was created again, and is another one".to_owned(),
-            );
-        }
-    }
+    dependents::skip_workloads_of(&others, steps);
 }
 
 /// Only the Pods of owners that are brought back are waited for. Others come and go all the time.

@@ -1,5 +1,7 @@
 //! `pintle history`, `undelete` and `revert` with `pintle dev` as it comes: with its controllers and its archive.
 
+mod plans;
+
 use pintle_meta::{Object, Value};
 use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Cluster, Directory, Identity, Protocol, Server, pintle, request};
@@ -29,7 +31,15 @@ async fn start(directory: Arc<Directory>, flags: &[&str]) -> Dev {
 
 async fn run_as(dev: &Dev, kubeconfig: &str, line: &str) -> ProgramOutput {
     let mut command = Command::new(pintle());
-    command.args(line.split(' ')).arg("--kubeconfig").arg(dev.server.kubeconfig().with_file_name(kubeconfig));
+    // Every second part is between quotes.
+    for (index, part) in line.split('\'').enumerate() {
+        if index % 2 == 0 {
+            command.args(part.split_whitespace());
+        } else {
+            command.arg(part);
+        }
+    }
+    command.arg("--kubeconfig").arg(dev.server.kubeconfig().with_file_name(kubeconfig));
     program::run(command, "", TIMEOUT).await
 }
 

@@ -1,0 +1,149 @@
+//! What the garbage collector would delete together with the objects that a plan deletes. It follows the owner references
+//! that the cluster has now, so this reads those, and not history.
+
+use crate::api_client::ApiError;
+use crate::discovery::ApiResource;
+use crate::history_client::collection_path;
+use crate::undo::helm::Record;
+use crate::undo::step::{Former, Step};
+use crate::undo::{REQUESTS_AT_ONCE, StepError, Target, rules};
+use futures_util::{StreamExt, stream};
+use http::header::ACCEPT;
+use http::{Request, StatusCode};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use pintle_meta::value::parse;
+use pintle_meta::{Object, ObjectMut, Value};
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+const ONLY_METADATA: &str =
+    "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io,application/json";
+const PAGE_SIZE: usize = 2000;
+
+/// Fails each deletion that would take more with it than the plan deletes, and than controllers have made for its object.
+pub(super) async fn check(target: Target<'_>, steps: &mut [Step], left_out: &[Step]) {
+    // Nothing depends on a record of Helm.
+    let deletes = |step: &Step| step.deleted().is_some() && Record::of(&step.former).is_none();
+    let namespaces =
+        steps.iter().filter(|step| deletes(step)).map(|step| step.former.object.namespace()).collect();
+    let dependents = Dependents::read(target, namespaces).await;
+
+    let rows: HashSet<String> = steps.iter().chain(left_out).map(|step| step.uid().to_owned()).collect();
+    let deleted: HashSet<String> =
+        steps.iter().filter_map(|step| Some(step.deleted()?.uid().to_owned())).collect();
+    let may_go = |owner: &Value, dependent: &Former| {
+        let uid = dependent.object.uid();
+        deleted.contains(uid) || (!rows.contains(uid) && was_made_for(owner, dependent))
+    };
+
+    for step in steps.iter_mut().filter(|step| deletes(step)) {
+        match (&dependents, step.deleted()) {
+            (Ok(dependents), Some(owner)) => {
+                if let Some(lost) =
+                    dependents.of(owner.uid()).into_iter().find(|dependent| !may_go(owner, dependent))
+                {
+                    step.fail(format!("it is not deleted, because {} would go with it", lost.title()));
+                }
+            }
+            (Err(error), _) => {
+                step.fail(format!("it is not deleted, because its dependents can't be read: {error}"))
+            }
+            (Ok(_), None) => {}
+        }
+    }
+}
+
+/// For example, the ReplicaSets and Pods of a Deployment.
+fn was_made_for(owner: &Value, dependent: &Former) -> bool {
+    let created = ["metadata", "creationTimestamp"];
+    let is_older = dependent.object.text_at(&created) < owner.text_at(&created);
+    dependent.controller().is_some() && !is_older && !rules::holds_data(dependent)
+}
+
+/// The metadata of live objects, by the UIDs of their owners.
+#[derive(Default)]
+struct Dependents(HashMap<String, Vec<Former>>);
+
+impl Dependents {
+    /// The empty name stands for the whole cluster.
+    async fn read(target: Target<'_>, mut namespaces: BTreeSet<&str>) -> Result<Dependents, StepError> {
+        if namespaces.contains("") {
+            namespaces = BTreeSet::from([""]);
+        }
+
+        let mut dependents = Dependents::default();
+        for namespace in namespaces {
+            let resources = target
+                .discovery
+                .collected()
+                .filter(|resource| resource.is_namespaced || namespace.is_empty());
+            let mut lists = stream::iter(resources)
+                .map(|resource| list_owned(target, resource, namespace))
+                .buffered(REQUESTS_AT_ONCE);
+            while let Some(list) = lists.next().await {
+                list?.iter().for_each(|dependent| dependents.add(dependent));
+            }
+        }
+        Ok(dependents)
+    }
+
+    fn add(&mut self, dependent: &Former) {
+        for owner in dependent.object.owner_references() {
+            self.0.entry(owner.text_at(&["uid"]).to_owned()).or_default().push(dependent.clone());
+        }
+    }
+
+    /// The direct and indirect dependents of an object. References may form a circle.
+    fn of(&self, uid: &str) -> Vec<&Former> {
+        let mut found = Vec::new();
+        let mut seen = HashSet::new();
+        let mut pending = vec![uid];
+        while let Some(owner) = pending.pop() {
+            for dependent in self.0.get(owner).into_iter().flatten() {
+                if seen.insert(dependent.object.uid()) {
+                    pending.push(dependent.object.uid());
+                    found.push(dependent);
+                }
+            }
+        }
+        found
+    }
+}
+
+/// The objects of a resource that have an owner. As in history, those that the user may not list are left out.
+async fn list_owned(
+    target: Target<'_>,
+    resource: &ApiResource,
+    namespace: &str,
+) -> Result<Vec<Former>, StepError> {
+    let collection = collection_path(&resource.api_version, namespace, &resource.plural)?;
+    let mut owned = Vec::new();
+    let mut next = String::new();
+
+    loop {
+        let url = format!(
+            "{collection}?limit={PAGE_SIZE}&continue={}",
+            utf8_percent_encode(&next, NON_ALPHANUMERIC)
+        );
+        let page = match target.api.body(Request::get(url).header(ACCEPT, ONLY_METADATA)).await {
+            Err(ApiError::Status { code: StatusCode::FORBIDDEN | StatusCode::NOT_FOUND, .. }) => {
+                return Ok(owned);
+            }
+            other => parse(&other?).map_err(|error| target.api.failed(error))?,
+        };
+
+        for item in page.items_at(&["items"]).iter().filter(|item| !item.owner_references().is_empty()) {
+            let mut object = Value::from([
+                ("kind", resource.kind.as_str().into()),
+                ("metadata", item["metadata"].clone()),
+            ]);
+            object.remove_meta("managedFields");
+            // A custom kind with the name of one that holds data is then kept, too.
+            owned.push(Former { object, plural: resource.plural.clone(), is_custom: false });
+        }
+
+        next = page.text_at(&["metadata", "continue"]).to_owned();
+        if next.is_empty() {
+            return Ok(owned);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! A plan in a file. It has everything that history has yielded, so it outlives the history.
+//!
+//! Its steps are planned again when it is applied, because an interrupted run may have done some of them. Each write must
+//! then be one that the saved plan had.
+
+use super::Preconditions;
+use crate::undo::step::Step;
+use crate::undo::{Choices, Target, Work};
+use http::StatusCode;
+use pintle_command::failure::{Failure, failed};
+use pintle_meta::Object;
+use serde::{Deserialize, Serialize};
+use std::fs::{self, OpenOptions};
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+const FORMAT: u32 = 1;
+const SYSTEM_NAMESPACE: &str = "/api/v1/namespaces/kube-system";
+/// A plan has the values of Secrets.
+const ONLY_OWNER: u32 = 0o600;
+
+#[derive(Serialize, Deserialize)]
+pub(in crate::undo) struct PlanFile {
+    format: u32,
+    cluster: Cluster,
+    pub(in crate::undo) choices: Choices,
+    pub(in crate::undo) work: Work,
+    pub(in crate::undo) preconditions: Preconditions,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Cluster {
+    url: String,
+    /// The UID of `kube-system`, if the user may read it.
+    uid: Option<String>,
+}
+
+impl PlanFile {
+    /// `planned` is what the planner has made of the steps of `work`. An existing file is never overwritten.
+    pub(in crate::undo) async fn save(
+        path: &Path,
+        target: Target<'_>,
+        work: Work,
+        planned: &[Step],
+    ) -> Result<(), Failure> {
+        let file = PlanFile {
+            format: FORMAT,
+            cluster: Cluster::of(target).await?,
+            choices: target.args.choices.clone(),
+            work,
+            preconditions: Preconditions::of(target, planned).await?,
+        };
+        let json = serde_json::to_vec(&file).map_err(failed)?;
+
+        let created = OpenOptions::new().write(true).create_new(true).mode(ONLY_OWNER).open(path);
+        let written = created.and_then(|mut file| file.write_all(&json).and_then(|()| file.sync_all()));
+        written.map_err(|error| {
+            Failure::with_help(format!("{}: {error}", path.display()), "name a new file with --save-plan")
+        })
+    }
+
+    /// Fails for the plan of another cluster.
+    pub(in crate::undo) async fn load(path: &Path, target: Target<'_>) -> Result<PlanFile, Failure> {
+        let help = "name a file that --save-plan has written";
+        let json = fs::read(path)
+            .map_err(|error| Failure::with_help(format!("{}: {error}", path.display()), help))?;
+        // The error may quote the value of a Secret.
+        let file = serde_json::from_slice::<PlanFile>(&json).ok().filter(|file| file.format == FORMAT);
+        let file = file.ok_or_else(|| {
+            Failure::with_help(format!("{} is no plan that this release can read", path.display()), help)
+        })?;
+
+        if !file.cluster.is(&Cluster::of(target).await?) {
+            let problem = format!("the plan is for another cluster, which was at {:?}", file.cluster.url);
+            return Err(Failure::with_help(problem, "choose that cluster with --context or --kubeconfig"));
+        }
+        Ok(file)
+    }
+}
+
+impl Cluster {
+    async fn of(target: Target<'_>) -> Result<Cluster, Failure> {
+        let system = match target.get(SYSTEM_NAMESPACE).await {
+            Err(error) if error.has_code(StatusCode::FORBIDDEN) => None,
+            other => other.map_err(failed)?,
+        };
+        Ok(Cluster { url: target.api.url().to_owned(), uid: system.map(|system| system.uid().to_owned()) })
+    }
+
+    fn is(&self, other: &Cluster) -> bool {
+        match (&self.uid, &other.uid) {
+            (Some(uid), Some(other)) => uid == other,
+            _ => self.url == other.url,
+        }
+    }
+}

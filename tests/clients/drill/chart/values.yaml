@@ -1,0 +1,5 @@
+mode: good
+verb: get
+role: view
+feature: old
+greeting: hello
