@@ -50,6 +50,12 @@ async fn saved_plan_makes_only_its_own_writes() {
             assert_eq!(dev.ok("GET", &path(name), "").await.text_at(&["data", "a"]), value, "{name}");
         }
     }
+
+    delete(dev, &path("deleted")).await;
+    assert_has(
+        &run_with_difference(dev, &apply).await,
+        &["default/deleted somebody has written or deleted it"],
+    );
 }
 
 #[tokio::test]
@@ -111,6 +117,24 @@ async fn owner_of_an_object_that_stays_is_not_deleted() {
         &["default/owner it is not deleted, because ConfigMap default/older would go with it"],
     );
     dev.ok("GET", &format!("{CONFIG_MAPS}/owner"), "").await;
+}
+
+#[tokio::test]
+async fn only_what_controllers_have_made_goes_with_a_new_object() {
+    let dev = &mut start_dev().await;
+    let since = revision_of(&dev.ok("POST", CONFIG_MAPS, &config_map("older")).await);
+    for manager in ["operator", "kubectl-create"] {
+        send_as(dev, "ci", "POST", CONFIG_MAPS, &config_map(manager)).await;
+        let owner = dev.ok("GET", &format!("{CONFIG_MAPS}/{manager}"), "").await;
+        let mut dependent = config_map(&format!("by-{manager}"));
+        dependent["metadata"]["ownerReferences"] = json!([
+            {"apiVersion": "v1", "kind": "ConfigMap", "name": manager, "uid": owner.uid(), "controller": true}
+        ]);
+        dev.ok("POST", &format!("{CONFIG_MAPS}?fieldManager={manager}"), &dependent).await;
+    }
+
+    let plan = run(dev, &format!("revert --user ci --since {since} --delete-created")).await;
+    assert_has(&plan, &["delete ConfigMap default/operator", "default/by-kubectl-create would go with it"]);
 }
 
 #[tokio::test]

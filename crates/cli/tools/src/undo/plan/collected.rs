@@ -56,7 +56,19 @@ pub(super) async fn check(target: Target<'_>, steps: &mut [Step], left_out: &[St
 fn was_made_for(owner: &Value, dependent: &Former) -> bool {
     let created = ["metadata", "creationTimestamp"];
     let is_older = dependent.object.text_at(&created) < owner.text_at(&created);
-    dependent.controller().is_some() && !is_older && !rules::holds_data(dependent)
+
+    // A network plugin keeps an object for each Pod, without making the Pod its controller.
+    let is_of_pod = dependent.object.owner_references().iter().all(|owner| owner.kind() == "Pod");
+    // `kubectl create job --from` also sets a controller.
+    let is_by_hand = dependent
+        .object
+        .meta_list("managedFields")
+        .iter()
+        .any(|entry| entry.text_at(&["manager"]).starts_with("kubectl"));
+    (dependent.controller().is_some() || is_of_pod)
+        && !is_by_hand
+        && !is_older
+        && !rules::holds_data(dependent)
 }
 
 /// The metadata of live objects, by the UIDs of their owners.
@@ -136,7 +148,12 @@ async fn list_owned(
                 ("kind", resource.kind.as_str().into()),
                 ("metadata", item["metadata"].clone()),
             ]);
-            object.remove_meta("managedFields");
+            // The fields of the managers would be most of the memory.
+            let managers = item
+                .meta_list("managedFields")
+                .iter()
+                .map(|entry| Value::from([("manager", entry["manager"].clone())]));
+            object.set_meta("managedFields", Value::from_iter(managers));
             // A custom kind with the name of one that holds data is then kept, too.
             owned.push(Former { object, plural: resource.plural.clone(), is_custom: false });
         }

@@ -8,7 +8,7 @@ use crate::undo::step::Step;
 use crate::undo::{CREATE_MANAGER, UPDATE_MANAGER, rules};
 use pintle_command::failure::{Failure, failed};
 use pintle_meta::Object;
-use pintle_reports::history::{ObjectChange, When};
+use pintle_reports::history::{ChangeAction, ObjectChange, When};
 use std::collections::{BTreeSet, HashSet};
 
 #[derive(Default)]
@@ -67,14 +67,18 @@ impl LaterChanges {
         } else {
             change.managers.iter().any(|manager| [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager.as_str()))
         };
-        if is_of_earlier_run || change.is_by_controller {
+        let written = former_of(change, change.after.as_deref().or(change.before.as_deref()))?;
+        let Some(written) = written
+            .filter(|written| !change.is_by_controller && !rules::is_plain_default_account(&written.object))
+        else {
             return Ok(());
-        }
+        };
 
-        if let Some(written) = former_of(change, change.after.as_deref().or(change.before.as_deref()))?
-            && !rules::is_plain_default_account(&written.object)
-        {
+        // If an earlier run has created an object, and it is missing again, somebody has deleted it on purpose.
+        if !is_of_earlier_run || change.action == ChangeAction::Created {
             self.written.insert(written.path().map_err(failed)?);
+        }
+        if !is_of_earlier_run {
             self.releases.extend(Record::of(&written).map(|record| record.release));
         }
         Ok(())
