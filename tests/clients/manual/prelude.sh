@@ -100,9 +100,10 @@ founder() {
     member "$@" --initial-cluster "a=http://127.0.0.1$PEER_PORT,b=http://127.0.0.2$PEER_PORT,c=http://127.0.0.3$PEER_PORT"
 }
 
-# Waits until the member with this number has a quorum.
+# Waits until the member with this number has a quorum, and has published its client URL. It does that a moment later.
 healthy() {
-    retry pintle ctl --endpoints "http://127.0.0.$1$CLIENT_PORT" endpoint health
+    local url=http://127.0.0.$1$CLIENT_PORT
+    retry pintle ctl --endpoints "$url" endpoint health && retry prints "$url" pintle ctl --endpoints "$url" member list
 }
 
 # Prints the ID of the member with this number, or of the only member.
