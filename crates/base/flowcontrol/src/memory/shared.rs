@@ -73,7 +73,9 @@ impl Drop for Hold {
         self.request.replace_unsent(self.data.len(), 0);
         match holders.values().next() {
             Some(next) => next.replace_unsent(0, self.data.len()),
-            None => drop(shared.remove(&key_of(&self.data))),
+            None => {
+                shared.remove(&key_of(&self.data));
+            }
         }
     }
 }

@@ -35,14 +35,19 @@ impl LongPolls {
     }
 
     /// Once there are more long polls than workers, a further one would only slow the others down. So more of the same waits.
-    /// A flow also leaves as many threads to the others as it has itself.
+    /// A flow also leaves half of the threads to other flows, and an operation leaves one for each worker to other operations.
     pub(super) fn may_run(&self, flow: &CpuAccount, operation: Operation) -> bool {
         if self.len() <= self.workers {
             return true;
         }
 
-        let own = || self.requests.iter().filter(|request| request.account().is_same(flow));
-        let free = THREADS_PER_WORKER * self.workers - self.len();
-        own().count() < free && own().all(|request| request.operation() != operation)
+        let of_flow = || self.requests.iter().filter(|request| request.account().is_same(flow));
+        if of_flow().any(|request| request.operation() == operation) {
+            return false;
+        }
+
+        let of_operation = self.requests.iter().filter(|request| request.operation() == operation);
+        let threads = THREADS_PER_WORKER * self.workers;
+        of_flow().count() < threads - self.len() && of_operation.count() < threads - self.workers
     }
 }

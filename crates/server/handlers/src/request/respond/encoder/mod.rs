@@ -121,7 +121,7 @@ impl ResponseEncoder {
     /// 500 if the stored bytes can't be decoded, 406 for a representation that only lists have.
     pub(crate) async fn entry(self, entry: Arc<Entry>) -> Result<Response, Status> {
         let content_type = self.negotiated.format.content_type();
-        let form = self.shared_form().filter(|_| *self.endpoint.view() == View::Whole);
+        let form = if *self.endpoint.view() == View::Whole { self.shared_form() } else { None };
         if let Some(body) = form.and_then(|form| self.copied_body(form, &entry)) {
             return Ok(response::bytes(200, content_type, body));
         }
