@@ -2,7 +2,7 @@
 //! managers. The second removes the field manager of these commands, which marks an object as unfinished.
 
 use super::step::{Action, Progress, Step};
-use super::{CREATE_MANAGER, StepError, Target, UPDATE_MANAGER, for_each_step};
+use super::{StepError, Target, for_each_step, is_own_manager};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
 use http::StatusCode;
@@ -192,8 +192,7 @@ async fn finish(target: Target<'_>, step: &mut Step, owners: &Owners) -> Result<
 fn managed_fields(step: &Step, live: &Value, owners: &Owners) -> Vec<Value> {
     let is_undone = |entry: &Value| {
         let manager = entry.text_at(&["manager"]);
-        [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager)
-            || step.undone_managers.iter().any(|undone| undone == manager)
+        is_own_manager(manager) || step.undone_managers.iter().any(|undone| undone == manager)
     };
     let is_of_status = |entry: &Value| entry.text_at(&["subresource"]) == "status";
     let has_former_status = step.wanted.get("status").is_some();
@@ -227,7 +226,7 @@ fn managed_fields(step: &Step, live: &Value, owners: &Owners) -> Vec<Value> {
 /// former entry would lack their fields. Only the fields that were set back return to their former managers.
 fn with_fields_returned(step: &Step, live: &Value) -> Vec<Value> {
     let fields_of = |entry: &Value| fields_v1::from_document(&entry["fieldsV1"]).unwrap_or_default();
-    let is_own = |entry: &Value| [CREATE_MANAGER, UPDATE_MANAGER].contains(&entry.text_at(&["manager"]));
+    let is_own = |entry: &Value| is_own_manager(entry.text_at(&["manager"]));
     let (own, mut entries): (Vec<Value>, Vec<Value>) =
         live.meta_list("managedFields").iter().cloned().partition(is_own);
     let set_back = own.iter().map(fields_of).fold(FieldSet::new(), FieldSet::union);

@@ -42,8 +42,10 @@ impl Release {
 
 impl Record {
     pub(super) fn of(former: &Former) -> Option<Record> {
+        if former.is_custom {
+            return None;
+        }
         Record::named(&former.plural, former.object.namespace(), former.object.name())
-            .filter(|_| !former.is_custom)
     }
 
     pub(super) fn of_change(change: &ObjectChange) -> Option<Record> {

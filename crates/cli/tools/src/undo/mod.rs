@@ -48,6 +48,11 @@ const CREATE_MANAGER: &str = "pintle-undelete";
 /// Field manager of the updates that undo edits.
 const UPDATE_MANAGER: &str = "pintle-revert";
 
+/// Whether these commands write with this field manager.
+fn is_own_manager(manager: &str) -> bool {
+    [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager)
+}
+
 /// Most independent requests that are under way at the same time.
 const REQUESTS_AT_ONCE: usize = 16;
 
@@ -174,12 +179,12 @@ async fn run(client: &HistoryClient, args: &UndoArgs, selected: Work, origin: Or
                 false,
             );
         }
-        (Origin::History { fixed_flags, .. }, None) => {
-            let note = |flags| {
-                format!("To apply the same selection later, use {flags}, or keep the plan with --save-plan.")
-            };
-            work.notes.add(fixed_flags.filter(|_| !args.apply).map(note), false);
+        (Origin::History { fixed_flags: Some(flags), .. }, None) if !args.apply => {
+            let note =
+                format!("To apply the same selection later, use {flags}, or keep the plan with --save-plan.");
+            work.notes.add([note], false);
         }
+        (Origin::History { .. }, None) => {}
     }
 
     if args.apply && objection.is_none() {
@@ -193,11 +198,14 @@ async fn run(client: &HistoryClient, args: &UndoArgs, selected: Work, origin: Or
 
 /// [`run`] for a saved plan.
 async fn run_file(path: &Path, source: &SourceArgs, args: &UndoArgs) -> Result<(), Failure> {
-    let mut client = HistoryClient::connect(source, Needs::Cluster, &mut Notes::default()).await?;
+    let mut of_source = Notes::default();
+    let mut client = HistoryClient::connect(source, Needs::Cluster, &mut of_source).await?;
     client.identify_server().await?;
     let PlanFile { mut choices, mut work, mut preconditions, .. } =
         PlanFile::load(path, Target::new(&client, args)).await?;
 
+    // A plan outlives the history, so an archive that lags is no failure.
+    work.notes.add(of_source.sentences, false);
     let caller = caller(&client, args).await;
     preconditions.read_later_changes(&client, caller.as_deref(), &work.steps, &mut work.notes).await?;
 

@@ -1,7 +1,7 @@
 //! One object, what is to be done with it, and what became of it.
 
 use super::edits::Edit;
-use super::{CREATE_MANAGER, StepError, UPDATE_MANAGER, rules};
+use super::{StepError, is_own_manager, rules};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
 use pintle_meta::{Object, Value};
@@ -191,7 +191,7 @@ impl Step {
     pub(super) fn is_unfinished(&self) -> bool {
         let Some(live) = &self.live else { return false };
         let entries = live.meta_list("managedFields");
-        let is_own = |entry: &Value| [CREATE_MANAGER, UPDATE_MANAGER].contains(&entry.text_at(&["manager"]));
+        let is_own = |entry: &Value| is_own_manager(entry.text_at(&["manager"]));
 
         // An object without any field gets no manager.
         entries.iter().any(is_own) || (entries.is_empty() && self.is_restored())

@@ -6,7 +6,7 @@ use crate::discovery::ApiResource;
 use crate::history_client::collection_path;
 use crate::undo::helm::Record;
 use crate::undo::step::{Former, Step};
-use crate::undo::{REQUESTS_AT_ONCE, StepError, Target, rules};
+use crate::undo::{REQUESTS_AT_ONCE, StepError, Target, edits, rules};
 use futures_util::{StreamExt, stream};
 use http::header::ACCEPT;
 use http::{Request, StatusCode};
@@ -42,6 +42,11 @@ pub(super) async fn check(target: Target<'_>, steps: &mut [Step], left_out: &[St
                     dependents.of(owner.uid()).into_iter().find(|dependent| !may_go(owner, dependent))
                 {
                     step.fail(format!("it is not deleted, because {} would go with it", lost.title()));
+                } else if !dependents.forbidden.is_empty() {
+                    let resources = edits::listed(dependents.forbidden.iter().cloned().collect());
+                    step.remarks.push(format!(
+                        "what it owns is deleted with it, also among {resources}, which you may not list"
+                    ));
                 }
             }
             (Err(error), _) => {
@@ -71,9 +76,13 @@ fn was_made_for(owner: &Value, dependent: &Former) -> bool {
         && !rules::holds_data(dependent)
 }
 
-/// The metadata of live objects, by the UIDs of their owners.
 #[derive(Default)]
-struct Dependents(HashMap<String, Vec<Former>>);
+struct Dependents {
+    /// The metadata of live objects, by the UIDs of their owners.
+    by_owner: HashMap<String, Vec<Former>>,
+    /// The resources that the user may not list. Even the role `admin` has some.
+    forbidden: BTreeSet<String>,
+}
 
 impl Dependents {
     /// The empty name stands for the whole cluster.
@@ -89,10 +98,15 @@ impl Dependents {
                 .collected()
                 .filter(|resource| resource.is_namespaced || namespace.is_empty());
             let mut lists = stream::iter(resources)
-                .map(|resource| list_owned(target, resource, namespace))
+                .map(async |resource| (resource, list_owned(target, resource, namespace).await))
                 .buffered(REQUESTS_AT_ONCE);
-            while let Some(list) = lists.next().await {
-                list?.iter().for_each(|dependent| dependents.add(dependent));
+            while let Some((resource, list)) = lists.next().await {
+                match list {
+                    Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
+                        dependents.forbidden.insert(resource.plural.clone());
+                    }
+                    list => list?.iter().for_each(|dependent| dependents.add(dependent)),
+                }
             }
         }
         Ok(dependents)
@@ -100,7 +114,7 @@ impl Dependents {
 
     fn add(&mut self, dependent: &Former) {
         for owner in dependent.object.owner_references() {
-            self.0.entry(owner.text_at(&["uid"]).to_owned()).or_default().push(dependent.clone());
+            self.by_owner.entry(owner.text_at(&["uid"]).to_owned()).or_default().push(dependent.clone());
         }
     }
 
@@ -110,7 +124,7 @@ impl Dependents {
         let mut seen = HashSet::new();
         let mut pending = vec![uid];
         while let Some(owner) = pending.pop() {
-            for dependent in self.0.get(owner).into_iter().flatten() {
+            for dependent in self.by_owner.get(owner).into_iter().flatten() {
                 if seen.insert(dependent.object.uid()) {
                     pending.push(dependent.object.uid());
                     found.push(dependent);
@@ -121,7 +135,7 @@ impl Dependents {
     }
 }
 
-/// The objects of a resource that have an owner. As in history, those that the user may not list are left out.
+/// The objects of a resource that have an owner.
 async fn list_owned(
     target: Target<'_>,
     resource: &ApiResource,
@@ -137,7 +151,7 @@ async fn list_owned(
             utf8_percent_encode(&next, NON_ALPHANUMERIC)
         );
         let page = match target.api.body(Request::get(url).header(ACCEPT, ONLY_METADATA)).await {
-            Err(ApiError::Status { code: StatusCode::FORBIDDEN | StatusCode::NOT_FOUND, .. }) => {
+            Err(ApiError::Status { code: StatusCode::NOT_FOUND, .. }) => {
                 return Ok(owned);
             }
             other => parse(&other?).map_err(|error| target.api.failed(error))?,

@@ -26,7 +26,10 @@ pub(super) async fn create(target: Target<'_>, step: &Step) -> Result<Option<Ste
         rules::remove_cluster_ips(&mut object);
         rules::remove_node_ports(&mut object);
     }
-    rejection(target, Method::POST, &url, &object).await
+
+    // The server looks for the name last, so it has accepted all else.
+    let rejected = rejection(target, Method::POST, &url, &object).await?;
+    Ok(rejected.filter(|error| !error.has_code(StatusCode::CONFLICT)))
 }
 
 async fn delete(target: Target<'_>, step: &Step) -> Result<Option<StepError>, StepError> {
@@ -35,7 +38,6 @@ async fn delete(target: Target<'_>, step: &Step) -> Result<Option<StepError>, St
     rejection(target, Method::DELETE, &step.former.path()?, &options).await
 }
 
-/// A conflict is no rejection: the name is still taken, or a controller has just written the object.
 async fn rejection(
     target: Target<'_>,
     method: Method,
@@ -43,9 +45,7 @@ async fn rejection(
     body: &Value,
 ) -> Result<Option<StepError>, StepError> {
     let rejected = target.try_send(method, url, body).await?.err();
-    Ok(rejected
-        .map(|(error, _)| StepError::from(error))
-        .filter(|error| !error.has_code(StatusCode::CONFLICT)))
+    Ok(rejected.map(|(error, _)| StepError::from(error)))
 }
 
 /// Adds to the rows of creates and deletions what the server has against them.

@@ -5,7 +5,7 @@ use crate::history_client::{HistoryClient, Notes, since};
 use crate::undo::helm::{Record, Release};
 use crate::undo::removals::{former_of, read_changes};
 use crate::undo::step::Step;
-use crate::undo::{CREATE_MANAGER, UPDATE_MANAGER, rules};
+use crate::undo::{is_own_manager, rules};
 use pintle_command::failure::{Failure, failed};
 use pintle_meta::Object;
 use pintle_reports::history::{ChangeAction, ObjectChange, When};
@@ -65,7 +65,7 @@ impl LaterChanges {
         let is_of_earlier_run = if change.is_removal() {
             change.author.as_ref().is_none_or(|author| Some(author.user.as_str()) == caller)
         } else {
-            change.managers.iter().any(|manager| [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager.as_str()))
+            change.managers.iter().any(|manager| is_own_manager(manager))
         };
         let written = former_of(change, change.after.as_deref().or(change.before.as_deref()))?;
         let Some(written) = written

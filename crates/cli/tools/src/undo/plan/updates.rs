@@ -37,6 +37,10 @@ pub(super) async fn plan(
         (Some(error), Some(replacement)) if error.has_code(StatusCode::UNPROCESSABLE_ENTITY) => {
             plan_replacement(target, step, &replacement).await?;
         }
+        (Some(error), _) if error.has_code(StatusCode::CONFLICT) => {
+            step.remarks
+                .push("its dry run has checked nothing, because it was written at that moment".to_owned());
+        }
         (Some(error), _) if !target.args.apply => {
             step.differences.push(format!("the server rejects it: {error}"))
         }

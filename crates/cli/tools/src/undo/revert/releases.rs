@@ -25,9 +25,11 @@ pub(super) fn select_whole(
             continue;
         }
 
-        let Some(release) = record.map(|record| record.release).or(Release::of_change(change)?) else {
-            continue;
+        let release = match record {
+            Some(record) => Some(record.release),
+            None => Release::of_change(change)?,
         };
+        let Some(release) = release else { continue };
         let run = (release, change.author.as_ref().map(ToString::to_string));
         if *role == Role::Selected && is_by_helm {
             selected.insert(run);

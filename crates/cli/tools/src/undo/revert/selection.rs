@@ -3,7 +3,7 @@
 use super::{RevertArgs, Scope, releases};
 use crate::history_client::Notes;
 use crate::undo::removals::{Removal, former_of};
-use crate::undo::{CREATE_MANAGER, UPDATE_MANAGER, helm, rules};
+use crate::undo::{helm, is_own_manager, rules};
 use pintle_command::failure::Failure;
 use pintle_command::terminal::printable;
 use pintle_reports::history::{ChangeAction, ObjectChange, When};
@@ -108,15 +108,13 @@ impl Selection<'_> {
     /// A second run must not undo the first one. Any client can choose the name of a field manager, so the user must
     /// match, too. An object without any field gets no manager, so its return after a deletion counts as well.
     fn is_own(&self, change: &ObjectChange, was_removed: bool) -> bool {
-        let is_own_manager = |manager: &String| {
-            [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager.as_str())
-                && !self.args.field_manager.contains(manager)
-        };
+        let is_of_earlier_run =
+            |manager: &String| is_own_manager(manager) && !self.args.field_manager.contains(manager);
         let is_by_caller =
             change.author.as_ref().is_none_or(|author| Some(&author.user) == self.caller.as_ref());
         let is_back_without_fields =
             was_removed && change.action == ChangeAction::Created && change.managers.is_empty();
-        is_by_caller && (is_back_without_fields || change.managers.iter().any(is_own_manager))
+        is_by_caller && (is_back_without_fields || change.managers.iter().any(is_of_earlier_run))
     }
 
     /// Without a named user, one person's repair must not be undone together with another one's mistake. A name that

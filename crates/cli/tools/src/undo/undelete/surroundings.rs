@@ -107,13 +107,16 @@ impl Surroundings<'_> {
         if of_cluster.is_incomplete {
             notes.add([UNSEEN_OBJECTS.to_owned()], true);
         }
-        let removed: HashSet<_> =
-            changes.iter().filter(|change| change.is_removal()).map(ObjectChange::key).collect();
+        // The user has named only the namespace. What somebody else has deleted outside of it stays deleted.
+        let user = |change: &ObjectChange| change.author.as_ref().map(ToString::to_string);
+        let users_of_runs: HashSet<_> = later.iter().filter(is_run).map(user).collect();
+        let removals = changes.iter().rev().filter(|change| change.is_removal());
+        let removed: HashMap<_, _> = removals.map(|change| (change.key(), user(change))).collect();
 
         let mut first_changes = BTreeMap::new();
         for change in changes
             .iter()
-            .filter(|change| change.namespace != self.namespace && removed.contains(&change.key()))
+            .filter(|change| change.namespace != self.namespace && removed.contains_key(&change.key()))
         {
             first_changes.entry(change.key()).or_insert(change);
         }
@@ -123,7 +126,15 @@ impl Surroundings<'_> {
             if let Some(former) = former_of(change, change.before.as_deref())?
                 && Release::of_object(&former.object).is_some_and(|release| releases.contains(&release))
             {
-                found.push(Step::new(former, Action::Create));
+                let mut step = Step::new(former, Action::Create);
+                if let remover @ Some(name) = &removed[&change.key()]
+                    && !users_of_runs.contains(remover)
+                {
+                    step.action = Action::Skip;
+                    step.differences
+                        .push(format!("{name} has deleted it, and not Helm; name it to bring it back"));
+                }
+                found.push(step);
             }
         }
         Ok(found)

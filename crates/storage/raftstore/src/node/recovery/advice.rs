@@ -51,7 +51,7 @@ impl Recovery {
                  a backup, or {accept}",
                 last.index
             ),
-Reason::LostAfter(last) => format!(
+            Reason::LostAfter(last) => format!(
                 "no member has the entries after {}, which a majority of the voters has lost. Acknowledged writes may \
                  be among them.{absent} Restore a backup, or {accept}",
                 last.index
