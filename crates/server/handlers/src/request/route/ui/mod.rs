@@ -20,6 +20,7 @@ use std::sync::{Arc, LazyLock};
 
 const VIEWS: &str = concat!(
     include_str!("objects/view.html"),
+    include_str!("timeline/view.html"),
     include_str!("requests/view.html"),
     include_str!("top/view.html"),
     include_str!("storage/view.html"),
@@ -27,6 +28,7 @@ const VIEWS: &str = concat!(
 const STYLE: &str = concat!(
     include_str!("page.css"),
     include_str!("objects/view.css"),
+    include_str!("timeline/view.css"),
     include_str!("requests/view.css"),
     include_str!("top/view.css"),
 );
@@ -46,6 +48,9 @@ const SCRIPT: &str = concat!(
     include_str!("objects/table.js"),
     include_str!("objects/resource-list.js"),
     include_str!("objects/view.js"),
+    include_str!("timeline/load.js"),
+    include_str!("timeline/commands.js"),
+    include_str!("timeline/view.js"),
     include_str!("requests/recent.js"),
     include_str!("requests/stages.js"),
     include_str!("requests/list.js"),

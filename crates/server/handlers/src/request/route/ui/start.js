@@ -28,7 +28,7 @@ async function refreshViews() {
   byId("server").textContent = state.server;
   await updateResources(state.resources);
 
-  const refreshes = [...views].map(([name, view]) => view.refresh(state, name === currentView()));
+  const refreshes = [...views].map(([name, view]) => view.refresh?.(state, name === currentView()));
   await Promise.all(refreshes);
 }
 

@@ -1,8 +1,8 @@
 // The address says what is shown, so that links, bookmarks and the back button work:
 // #objects?resource=deployments.apps&namespace=shop&object=shop/web
 
-// Each view by its name. Its `refresh(state, isShown)` gets each response of /ui/state. Its `navigate()`, if it has
-// one, is called when the address changes.
+// Each view by its name. Its `refresh(state, isShown)` gets each response of /ui/state. Its `navigate()` is called
+// when the address changes. Both are optional.
 const views = new Map();
 
 function currentView() {
@@ -10,10 +10,15 @@ function currentView() {
   return views.has(name) ? name : "objects";
 }
 
+/** @type {() => URLSearchParams} */
+function parametersInAddress() {
+  const [, query] = location.hash.split("?");
+  return new URLSearchParams(query);
+}
+
 // `namespace` is the filter of the list, and `object` the key of the object in the pane.
 function selectionInAddress() {
-  const [, query] = location.hash.split("?");
-  const parameters = new URLSearchParams(query);
+  const parameters = parametersInAddress();
 
   return {
     resource: parameters.get("resource") ?? "namespaces",

@@ -15,6 +15,7 @@ function sleep(milliseconds) {
   return new Promise((resolve) => setTimeout(resolve, milliseconds));
 }
 
+/** @type {(path: string, options?: {accept?: string, signal?: AbortSignal}) => Promise<Response>} */
 async function get(path, { accept = "application/json", signal } = {}) {
   const headers = { accept };
   const token = sessionStorage.getItem("token");

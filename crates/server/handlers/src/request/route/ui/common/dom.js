@@ -1,5 +1,9 @@
 // Builds elements. Text from the server only ever becomes text nodes.
 
+/**
+ * The type of the element is only in the HTML.
+ * @type {(id: string) => any}
+ */
 function byId(id) {
   return document.getElementById(id);
 }

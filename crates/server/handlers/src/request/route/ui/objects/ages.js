@@ -40,7 +40,7 @@ function advancingAge(text) {
 
 function advanceAges() {
   for (const age of document.querySelectorAll("[data-since]")) {
-    const seconds = (Date.now() - Number(age.dataset.since)) / 1000;
+    const seconds = (Date.now() - Number(age.getAttribute("data-since"))) / 1000;
     const text = formatAge(Math.max(0, seconds));
     if (age.textContent !== text) {
       age.textContent = text;

@@ -43,13 +43,19 @@ async function loadHistory({ resource, selection }) {
 }
 
 function historyItem(change) {
-  // Pasted into --since or --at, an exact time selects the state before the change.
-  const time = change.isTimeExact ? formatTime(change.justBefore) : `before ${formatTime(change.time)}`;
   const managers = change.managers.length > 0 ? ` by ${printable(change.managers.join(", "))}` : "";
-  const facts = element("span", { className: "quiet" }, ` · ${time} · revision ${change.revision}`);
+  const facts = element("span", { className: "quiet" }, ` · ${historyTime(change)} · revision ${change.revision}`);
   const title = element("p", {}, element("b", {}, change.action), managers, ` · user ${historyUser(change)}`, facts);
 
   return element("li", {}, title, change.problem, ...change.diff.map(historyLine));
+}
+
+/**
+ * Pasted into --since or --at, an exact time selects the state before the change.
+ * @type {(change: Change) => string}
+ */
+function historyTime(change) {
+  return change.isTimeExact ? formatTime(change.justBefore) : `before ${formatTime(change.time)}`;
 }
 
 function formatTime(millis) {

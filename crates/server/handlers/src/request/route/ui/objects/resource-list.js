@@ -42,7 +42,7 @@ function resourceItem({ plural, group, shortNames }) {
 }
 
 addEventListener("keydown", (event) => {
-  const isTyping = event.target.matches("input[type=search]");
+  const isTyping = document.activeElement.matches("input[type=search]");
   if (event.key !== "/" || isTyping || currentView() !== "objects") return;
 
   event.preventDefault();

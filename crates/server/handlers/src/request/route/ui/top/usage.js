@@ -1,7 +1,7 @@
 // The rankings of resources, namespaces and objects in the view Top.
 
 function showTopStorage(report) {
-  showRanking("top-resources", { items: report.resources }, resourceUsageCells);
+  showRanking("top-resources", { items: report.resources, hidden: 0 }, resourceUsageCells);
   showRanking("top-namespaces", report.namespaces, namespaceUsageCells);
   showRanking("top-largest", report.largest, objectUsageCells);
   showRanking("top-written", report.written, objectUsageCells);

@@ -1,5 +1,7 @@
 //! The page `/ui`: who may see what, and its use in a browser, on a laptop and on a phone.
 
+mod timeline;
+
 use super::browser::Browser;
 use pintle_tests::{Cluster, Directory, Identity, Protocol, Reply, Server, request};
 use serde_json::json;
@@ -114,6 +116,7 @@ async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     rejected_request_has_its_details(&mut browser, &server).await;
     top_has_clients_and_storage(&mut browser, &server).await;
     nothing_is_cut_off(&mut browser, &server).await;
+    timeline::command_undoes_the_selection(&mut browser, &server).await;
     link_reveals_its_row_and_reaches_no_subresource(&mut browser).await;
     table_follows_its_crd(&mut browser, &server).await;
     restarts_have_an_age(&mut browser, &server).await;
@@ -197,6 +200,7 @@ async fn ages_advance(browser: &mut Browser) {
 
     let age = format!("{}.lastChild.textContent", find("#objects tr", "default/menu"));
     browser.until(&format!("clock += 10 * 86400e3; /[dy]$/.test({age})")).await;
+    browser.evaluate("Date.now = () => new Date().getTime()").await;
 }
 
 async fn namespace_filters_the_list(browser: &mut Browser) {
@@ -286,6 +290,7 @@ async fn nothing_is_cut_off(browser: &mut Browser, server: &Server) {
     for (address, id, text) in [
         ("requests", "requests", LONG_NAME),
         (&selection, "object", LONG_NAME),
+        ("timeline", "timeline", LONG_NAME),
         ("top", "top-resources", "configmaps"),
         ("storage", "watchers", "configmaps"),
     ] {
@@ -356,7 +361,6 @@ async fn table_follows_its_crd(browser: &mut Browser, server: &Server) {
     browser.until(&shows("objects-note", "no such resource")).await;
 }
 
-/// The page has the clock of [`ages_advance`].
 async fn restarts_have_an_age(browser: &mut Browser, server: &Server) {
     let pods = "/api/v1/namespaces/default/pods";
     let pod = r#"{"metadata":{"name":"oven"},"spec":{"containers":[{"name":"a","image":"a"}]}}"#;
@@ -370,7 +374,7 @@ async fn restarts_have_an_age(browser: &mut Browser, server: &Server) {
     browser.evaluate("location.hash = 'objects?resource=pods'").await;
     browser.until(&shows("objects", "y ago)")).await;
 
-    browser.evaluate("clock += 1000 * 365 * 86400e3").await;
+    browser.evaluate("Date.now = () => new Date().getTime() + 1000 * 365 * 86400e3").await;
     browser.until(r"/2 \(1\d\d\dy ago\)/.test(document.getElementById('objects').innerText)").await;
 }
 
