@@ -12,6 +12,7 @@ mod incident;
 mod plane;
 mod releases;
 mod state;
+mod twins;
 
 use application::Application;
 use futures_util::{StreamExt, stream};
@@ -50,14 +51,18 @@ fn seeds(short: Range<u64>, long: Range<u64>) -> Range<u64> {
 }
 
 /// Returns what has gone wrong.
-#[allow(clippy::print_stdout, reason = "the counts are the result of a long run")]
 async fn drill(plane: &Plane, program: &Path, seeds: Range<u64>, settling_max: Duration) -> Vec<String> {
     let runs = stream::iter(seeds).map(|seed| run_seed(plane, program, seed, settling_max));
     let verdicts: Vec<Verdict> = tokio::select! {
         verdicts = runs.buffer_unordered(SEEDS_AT_ONCE).collect() => verdicts,
         never = plane.play_kubelet() => match never {},
     };
+    count_verdicts(verdicts)
+}
 
+/// Prints the counts, and returns what has gone wrong.
+#[allow(clippy::print_stdout, reason = "the counts are the result of a long run")]
+fn count_verdicts(verdicts: Vec<Verdict>) -> Vec<String> {
     let mut wrong = Vec::new();
     let mut equal = 0;
     let mut named = 0;
