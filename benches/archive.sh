@@ -6,43 +6,22 @@
 # Needs curl, openssl and GNU time. All files are in $TMPDIR.
 set -euo pipefail
 
-PATH=$(realpath "${1:?usage: $0 DIRECTORY_WITH_PINTLE_AND_PINTLE_LOAD}"):$PATH
+# shellcheck source=benches/servers.bash
+. "$(dirname "$0")/servers.bash"
 : "${NODES:=5000}" "${LOAD_SECONDS:=30}" "${REVISIONS:=200000 1000000}"
 
-directory=$(mktemp -d)
-cd "$directory"
-trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$directory"' EXIT
-trap 'tail -n 5 ./*.log >&2' ERR
-ip link set lo up 2>/dev/null || true
-ulimit -n "$(ulimit -Hn)"
-
-export KUBECONFIG=kubeconfig ETCDCTL_ENDPOINTS=http://127.0.0.1:23790 PINTLE_ARCHIVE_KEY_FILE=archive.key
+export PINTLE_ARCHIVE_KEY_FILE=archive.key
 
 metric() { curl -sf http://127.0.0.1:23810/metrics | awk -v name="pintle_archive_$1" '$1 == name { printf "%.3f", $2 }'; }
-ticks() { awk '{ print $14 + $15 }' "/proc/$1/stat"; }
 megabytes() { awk -v name="$2:" '$1 == name { printf "%.0f MB", $2 * 1.024 / 1000 }' "/proc/$1/status"; }
 revision() { pintle ctl get / -w json | grep -o '"revision":[0-9]*' | cut -d: -f2; }
 timed() { { command time -f "  $1: %e s, peak of the command %M KiB" "${@:2}" >output; } 2>&1; }
 is_archived() { [[ $(metric revision | cut -d. -f1) -ge $1 ]]; }
 
-retry() {
-    for _ in {1..300}; do "$@" &>retry.log && return; sleep 0.2; done
-    return 1
-}
-
 openssl rand -base64 32 >archive.key
-openssl genrsa -out accounts.key 2048 2>/dev/null
-token=$(openssl rand -hex 16)
-echo "$token,admin,1,system:masters" >tokens.csv
-cat >kubeconfig <<END
-current-context: a
-contexts: [{name: a, context: {cluster: a, user: a}}]
-clusters: [{name: a, cluster: {server: 'https://127.0.0.1:16443', insecure-skip-tls-verify: true}}]
-users: [{name: a, user: {token: '$token'}}]
-END
 
 pintle storage --data-dir data --disk-reserve-bytes 0 --listen-peer-urls http://127.0.0.1:23800 \
-    --listen-client-urls $ETCDCTL_ENDPOINTS --advertise-client-urls $ETCDCTL_ENDPOINTS &>storage.log &
+    --listen-client-urls "$ETCDCTL_ENDPOINTS" --advertise-client-urls "$ETCDCTL_ENDPOINTS" &>storage.log &
 storage=$!
 retry pintle ctl endpoint health
 
@@ -51,13 +30,8 @@ pintle ctl archive run archive --listen-metrics-urls http://127.0.0.1:23810 &>ar
 archiver=$!
 retry is_archived 1
 
-pintle apiserver --etcd-servers $ETCDCTL_ENDPOINTS --archive-url archive --archive-key-file archive.key \
-    --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --secure-port 16443 --endpoint-reconciler-type none \
-    --cert-dir certificates --token-auth-file tokens.csv --authorization-mode Node,RBAC \
-    --service-account-issuer https://kubernetes.default.svc --service-account-key-file accounts.key \
-    --service-account-signing-key-file accounts.key &>apiserver.log &
+start_apiserver --archive-url archive --archive-key-file archive.key
 apiserver=$!
-retry curl -skf -H "Authorization: Bearer $token" https://127.0.0.1:16443/readyz
 
 # The number of Pods only changes the time of the setup, not the rate of writes.
 pintle-load cluster --nodes "$NODES" --pods-per-node 3 --seconds "$LOAD_SECONDS" &>load.log &

@@ -91,6 +91,7 @@ async fn scrape_has_the_published_types_and_labels() {
 
     // These need a configuration file, audit policy, invalid stored label, timeout, or slow client.
     let conditional = [
+        "pintle_history_oldest_timestamp_seconds",
         "aggregator_discovery_nopeer_requests_total",
         "apiserver_audit_error_total",
         "apiserver_audit_level_total",

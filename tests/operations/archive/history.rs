@@ -22,7 +22,7 @@ const FIRST: &str = "Zmlyc3Qh";
 const SECOND: &str = "c2Vjb25k";
 
 impl Archive {
-    fn apiserver_flags(&self) -> [String; 2] {
+    pub(super) fn apiserver_flags(&self) -> [String; 2] {
         [format!("--archive-url={}", self.url), format!("--archive-key-file={}", self.key_file.display())]
     }
 }

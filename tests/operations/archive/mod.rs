@@ -2,6 +2,7 @@
 
 mod faults;
 mod history;
+mod members;
 mod operators;
 mod released;
 mod restores;

@@ -5,6 +5,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
 use pintle_raftstore::node::{Node, PeerAccess, PeerCall};
 use pintle_raftstore::raft::{Member, Peer, PeerError, PeerFuture, Peers, Rejection, Transport};
+use pintle_wire::pintle::history;
 use pintle_wire::pintle::peer as wire;
 use prost::Message;
 use std::sync::Arc;
@@ -326,6 +327,11 @@ impl Peer for PeerConnection {
     fn lead(&self, request: wire::LeadRequest) -> PeerFuture<'_, wire::LeadResponse> {
         let work = move |node: Node| async move { node.lead_for_peer(request).await };
         Box::pin(self.call("lead", REQUEST_TIMEOUT, work))
+    }
+
+    fn read_history(&self, request: history::ReadRequest) -> PeerFuture<'_, history::ReadResponse> {
+        let work = move |node: Node| async move { Ok(node.read_own_history(request).await) };
+        Box::pin(self.call("history", REQUEST_TIMEOUT, work))
     }
 
     fn hash(&self, request: wire::HashRequest) -> PeerFuture<'_, wire::HashResponse> {

@@ -18,6 +18,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "pintle/scan.proto",
         "pintle/batch.proto",
         "pintle/tenants.proto",
+        "pintle/history.proto",
     ];
     // Without the source information, the code has no comments: `proto/` is the documentation.
     let files =

@@ -5,7 +5,7 @@
 //! the data directory later and add members.
 
 use crate::options::{ClientUrlTls, EmbeddedStorage};
-use crate::storage::{etcd_data_dir, metrics};
+use crate::storage::{etcd_data_dir, history, metrics};
 use pintle_command::clock;
 use pintle_command::failure::Failure;
 use pintle_command::pki::make_directory;
@@ -165,6 +165,8 @@ impl EmbeddedNode {
             // The API server is not ready until the storage responds.
             tracing::warn!(%error, "the embedded storage does not respond yet; the API server is not ready");
         }
+
+        self.serving.spawn(history::keep(self.node.clone(), config.history, self.stop.clone()));
 
         let mut urls = Vec::new();
         if let Some(socket) = socket(&self.directory) {

@@ -193,6 +193,14 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "Size of the disk cache of the embedded storage, in bytes; it may be exceeded by this size or by 32 MiB, whichever is more",
     ),
     (
+        "embedded-storage-history-retention",
+        "Time for which the embedded storage keeps all changes for `pintle history`, `undelete` and `revert`, such as 24h; 0 keeps none",
+    ),
+    (
+        "embedded-storage-history-max-bytes",
+        "Size at which the embedded storage drops its oldest history early, in bytes; 0 means that only the free disk space limits it",
+    ),
+    (
         "archive-url",
         "Archive of the storage for `pintle history` and `pintle undelete`: a directory or s3://BUCKET/PREFIX; it is \
          only read",

@@ -13,7 +13,7 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 23] = [
+const OWN: [(&str, &str, &str, &str); 25] = [
     ("Generic", "controllers", "bool", "false"),
     ("Generic", "root-ca-file", "string", ""),
     ("Generic", "balance-connections", "bool", "false"),
@@ -36,6 +36,8 @@ const OWN: [(&str, &str, &str, &str); 23] = [
     ("Etcd", "embedded-storage-trusted-ca-file", "string", ""),
     ("Etcd", "embedded-storage-client-crl-file", "string", ""),
     ("Etcd", "embedded-storage-state-cache-bytes", "int", "4194304"),
+    ("Etcd", "embedded-storage-history-retention", "duration", "0s"),
+    ("Etcd", "embedded-storage-history-max-bytes", "int", "4294967296"),
     ("Etcd", "watch-history-bytes", "int", ""),
     ("Etcd", "archive-url", "string", ""),
     ("Etcd", "archive-key-file", "string", ""),

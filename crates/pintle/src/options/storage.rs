@@ -6,6 +6,7 @@ mod watch_cache_sizes;
 use super::read::{bytes, duration};
 use super::{ClientUrlTls, EmbeddedStorage, OptionErrors, StorageBackend, StorageOptions};
 use crate::flags::FlagValues;
+use pintle_archive::HistoryLimits;
 use pintle_command::etcd::{EtcdServers, storage_prefix};
 use pintle_config::StoredAs;
 use std::net::SocketAddr;
@@ -78,6 +79,10 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
                 client_urls,
                 cache_bytes: errors.take(bytes(flags, "embedded-storage-state-cache-bytes")),
                 max_cluster_version: errors.take(max_cluster_version(flags)),
+                history: HistoryLimits {
+                    retention: errors.take(duration(flags, "embedded-storage-history-retention")),
+                    max_bytes: errors.take(bytes(flags, "embedded-storage-history-max-bytes")),
+                },
                 tls,
             })
         }
@@ -199,6 +204,7 @@ mod tests {
             max_cluster_version: None,
             client_urls: Vec::new(),
             cache_bytes: 4 << 20,
+            history: HistoryLimits { retention: Duration::ZERO, max_bytes: 4 << 30 },
             tls: None,
         };
         assert_eq!(

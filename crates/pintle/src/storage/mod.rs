@@ -6,6 +6,7 @@ pub(crate) mod config;
 mod crash_at;
 pub(crate) mod etcd_data_dir;
 pub(crate) mod health;
+pub(crate) mod history;
 pub(crate) mod metrics;
 mod profiles;
 mod threads;
@@ -22,6 +23,7 @@ use crate::span_export::SpanExport;
 use crate::systemd;
 use crate::telemetry;
 use crate::umask;
+use pintle_archive::HistoryLimits;
 use pintle_command::failure::{Failure, failed};
 use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
 use pintle_raftstore::etcd_api;
@@ -111,6 +113,9 @@ struct Member {
     node: Node,
     /// Exports the member's metrics.
     _exported: ScrapeHook,
+    /// The archiver. It writes its last segment when `archived` is cancelled.
+    history: JoinSet<()>,
+    archived: CancellationToken,
     /// Listeners for clients. They end when `leaving` is cancelled, and requests under way are finished.
     clients: JoinSet<Result<(), Failure>>,
     leaving: CancellationToken,
@@ -157,12 +162,17 @@ impl Member {
         let mut member = Member {
             _exported: metrics::export(&node),
             node,
+            history: JoinSet::new(),
+            archived: CancellationToken::new(),
             clients: JoinSet::new(),
             leaving: CancellationToken::new(),
             peers: JoinSet::new(),
             stopped: CancellationToken::new(),
             serving: JoinSet::new(),
         };
+
+        let limits = HistoryLimits { retention: args.history_retention, max_bytes: args.history_max_bytes };
+        member.history.spawn(history::keep(member.node.clone(), limits, member.archived.clone()));
 
         let open_peer_urls = args.open_peer_urls(client_tls.as_ref(), peer_tls.as_ref());
         if let Some(reason) = open_peer_urls
@@ -251,7 +261,13 @@ impl Member {
             Some(ended) = self.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
         };
 
-        // A leader transfers its leadership first, which avoids an election. Not needed if all members stop.
+        // The archiver is first, because its watch ends with the streams of the clients.
+        self.archived.cancel();
+        if let Some(Err(error)) = self.history.join_next().await {
+            tracing::error!(%error, "the archiver of the history has panicked");
+        }
+
+        // A leader transfers its leadership, which avoids an election. Not needed if all members stop.
         if !child::is_parent_gone() {
             self.node.resign().await;
         }

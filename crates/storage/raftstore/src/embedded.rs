@@ -15,6 +15,7 @@ use pintle_storage::{
     WatchRequest, WatchStream, WatchUpdate,
 };
 use pintle_wire::etcdserverpb::CompactionRequest;
+use pintle_wire::pintle::history;
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
@@ -161,6 +162,10 @@ impl Storage for Embedded {
 
     fn write_refusal(&self) -> Option<String> {
         self.node.recovery_status()
+    }
+
+    fn read_history(&self, request: history::ReadRequest) -> StorageFuture<'_, history::ReadResponse> {
+        Box::pin(async move { Ok(self.node.read_history(request).await) })
     }
 
     fn auth(&self) -> StorageFuture<'_, AuthReport> {

@@ -11,6 +11,7 @@ use crate::{
 };
 use futures_util::future::select_all;
 use parking_lot::RwLock;
+use pintle_wire::pintle::history;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -321,6 +322,10 @@ impl Storage for Switchable {
 
     fn status(&self) -> StorageFuture<'_, Status> {
         Box::pin(async move { self.current().status().await })
+    }
+
+    fn read_history(&self, request: history::ReadRequest) -> StorageFuture<'_, history::ReadResponse> {
+        Box::pin(async move { self.current().read_history(request).await })
     }
 
     fn auth(&self) -> StorageFuture<'_, crate::AuthReport> {

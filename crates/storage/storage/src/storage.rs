@@ -1,5 +1,6 @@
 //! The [`Storage`] trait. `pintle-storage-suite` tests that every implementation behaves as described here.
 
+use pintle_wire::pintle::history;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -127,6 +128,11 @@ pub trait Storage: Send + Sync + 'static {
     /// The current users, roles and tenants. Storage that can have some must implement this, or its archive lacks them.
     fn auth(&self) -> StorageFuture<'_, crate::AuthReport> {
         Box::pin(async { Ok(crate::AuthReport::default()) })
+    }
+
+    /// Reads from the history that the members keep on their disks. In storage without one, no path exists.
+    fn read_history(&self, _request: history::ReadRequest) -> StorageFuture<'_, history::ReadResponse> {
+        Box::pin(async { Ok(history::ReadResponse::default()) })
     }
 
     /// Waits until storage turns out to have gone back in time, or to be another cluster. From then on all

@@ -55,6 +55,11 @@ pub mod pintle {
         include!("generated/pintle.command.rs");
     }
 
+    /// The files of the history that members keep.
+    pub mod history {
+        include!("generated/pintle.history.rs");
+    }
+
     /// Requests between members.
     pub mod peer {
         include!("generated/pintle.peer.rs");

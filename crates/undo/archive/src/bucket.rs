@@ -32,7 +32,7 @@ const RETRIES_MAX: usize = 3;
 /// Schemes that people type. Without its two slashes, `s3:bucket/prefix` would become a local directory.
 const SCHEMES: [&str; 8] = ["s3", "s3a", "file", "gs", "az", "http", "https", "arn"];
 
-/// Where the files of an archive are.
+/// A directory, or a bucket of S3.
 pub(crate) struct Bucket {
     pub(crate) store: Arc<dyn ObjectStore>,
     /// For S3, the same bucket with a checksum in each upload. A bucket with Object Lock demands one, but some other
@@ -115,6 +115,13 @@ fn s3_settings() -> Result<AmazonS3Builder> {
         }
         builder = builder.with_config(key, value);
     }
+
+    // The token for a private server must not go to Amazon. Amazon's own endpoints of S3 have no STS.
+    let endpoint = std::env::var("AWS_ENDPOINT_URL").unwrap_or_default();
+    let is_private = !endpoint.trim().is_empty() && !endpoint.contains(".amazonaws.com");
+    if is_private && builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint).is_none() {
+        builder = builder.with_config(AmazonS3ConfigKey::StsEndpoint, endpoint.trim());
+    }
     Ok(builder)
 }
 
@@ -139,7 +146,9 @@ fn s3(location: &str, builder: AmazonS3Builder) -> Result<Bucket> {
         return Err(Error::NoCredentials);
     }
 
-    let ca = std::env::var_os("AWS_CA_BUNDLE").map(|path| PathBuf::from(path).into());
+    let ca = std::env::var_os("AWS_CA_BUNDLE")
+        .filter(|path| !path.is_empty())
+        .map(|path| PathBuf::from(path).into());
     let files = ClientFiles { ca, ..ClientFiles::default() };
     let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1");
     let tls = tls.map_err(|error| Error::Tls(error.to_string()))?;

@@ -64,6 +64,14 @@ pub enum Error {
     /// A request to storage failed.
     #[error("a request to the storage of --endpoints failed: {0}")]
     Storage(#[from] pintle_storage::Error),
+    /// The files of a storage member can't be read.
+    #[error("member {member} does not serve its history: {reason}")]
+    Member {
+        /// Its ID.
+        member: String,
+        /// What is wrong.
+        reason: String,
+    },
     /// Compression, a thread or the caller's visitor failed.
     #[error(transparent)]
     Io(#[from] io::Error),

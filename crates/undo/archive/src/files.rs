@@ -14,7 +14,9 @@ use crate::bucket::{self, Bucket};
 use crate::error::{Damage, Error, Result};
 use crate::format::{Compressed, Record, Segment};
 use crate::keys::{FORMAT, File, Keys};
+use crate::member::MemberFiles;
 use crate::summary::{Node, Summary};
+use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use object_store::GetOptions;
@@ -27,6 +29,9 @@ pub(crate) const SEGMENTS: &str = "segments";
 pub(crate) const INDEXES: &str = "indexes";
 pub(crate) const HEARTBEATS: &str = "heartbeats";
 pub(crate) const SNAPSHOTS: &str = "snapshots";
+const SUMMARIES: &str = "summaries";
+/// All directories at the top of an archive.
+pub(crate) const DIRECTORIES: [&str; 5] = [SNAPSHOTS, SEGMENTS, SUMMARIES, HEARTBEATS, INDEXES];
 /// Number of segments in a block. It is part of the format.
 pub(crate) const BLOCK: u64 = 128;
 /// Shows whether the bucket honors conditional writes.
@@ -37,9 +42,16 @@ const READ_AHEAD: usize = 16;
 /// An archive and its keys. Cheap to clone.
 #[derive(Clone)]
 pub struct Archive {
-    bucket: Arc<Bucket>,
+    pub(crate) location: Arc<Location>,
     keys: Arc<RwLock<Arc<Keys>>>,
     pub(crate) read_ahead: usize,
+}
+
+/// Where the files of an archive are.
+pub(crate) enum Location {
+    Bucket(Bucket),
+    /// On the disk of a storage member. Only that member writes them.
+    Member(MemberFiles),
 }
 
 pub(crate) fn block_directory(block: u64) -> String {
@@ -59,7 +71,7 @@ pub(crate) fn part_name(snapshot: &str, part: u64) -> String {
 }
 
 pub(crate) fn summary_directory(level: u32) -> String {
-    format!("summaries/{level}")
+    format!("{SUMMARIES}/{level}")
 }
 
 pub(crate) fn summary_name(node: Node) -> String {
@@ -94,10 +106,21 @@ impl Archive {
     }
 
     pub(crate) fn new(bucket: Bucket, keys: Keys) -> Archive {
+        Archive::at(Location::Bucket(bucket), keys)
+    }
+
+    pub(crate) fn at(location: Location, keys: Keys) -> Archive {
         Archive {
-            bucket: Arc::new(bucket),
+            location: Arc::new(location),
             keys: Arc::new(RwLock::new(Arc::new(keys))),
             read_ahead: READ_AHEAD,
+        }
+    }
+
+    fn writable_bucket(&self) -> Result<&Bucket> {
+        match &*self.location {
+            Location::Bucket(bucket) => Ok(bucket),
+            Location::Member(files) => Err(files.failure("only the member can write to it")),
         }
     }
 
@@ -117,8 +140,8 @@ impl Archive {
     }
 
     pub(crate) async fn check_conditional_put(&self) -> Result<()> {
-        self.bucket.put_if_absent(CONDITION_CHECK, b"1".to_vec()).await?;
-        if self.bucket.put_if_absent(CONDITION_CHECK, b"2".to_vec()).await? {
+        self.writable_bucket()?.put_if_absent(CONDITION_CHECK, b"1".to_vec()).await?;
+        if self.writable_bucket()?.put_if_absent(CONDITION_CHECK, b"2".to_vec()).await? {
             return Err(Error::NoConditionalPut);
         }
         Ok(())
@@ -145,15 +168,23 @@ impl Archive {
         let (id, file) = blocking(move || Ok(keys.encrypt(&own_name, format, encode()?))).await?;
 
         let size = file.len() as u64;
-        let is_new = self.bucket.put_if_absent(&name, file).await?;
+        let is_new = self.writable_bucket()?.put_if_absent(&name, file).await?;
         Ok(Created { id, key_id, size, is_new })
     }
 
     /// It sends a GET, because the response to a HEAD has no body that explains an error.
     pub(crate) async fn exists(&self, name: &str) -> Result<bool> {
-        match self.bucket.store.get_opts(&Path::from(name), GetOptions::default()).await {
-            Ok(_) => Ok(true),
-            Err(object_store::Error::NotFound { .. }) => Ok(false),
+        Ok(self.get(name).await?.is_some())
+    }
+
+    async fn get(&self, name: &str) -> Result<Option<Bytes>> {
+        let bucket = match &*self.location {
+            Location::Bucket(bucket) => bucket,
+            Location::Member(files) => return files.get(name).await,
+        };
+        match bucket.store.get_opts(&Path::from(name), GetOptions::default()).await {
+            Ok(response) => Ok(Some(response.bytes().await?)),
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
@@ -164,12 +195,7 @@ impl Archive {
         name: String,
         decode: fn(&str, File) -> Option<T>,
     ) -> Result<Option<T>> {
-        let path = Path::from(name.as_str());
-        let bytes = match self.bucket.store.get_opts(&path, GetOptions::default()).await {
-            Ok(response) => response.bytes().await?,
-            Err(object_store::Error::NotFound { .. }) => return Ok(None),
-            Err(error) => return Err(error.into()),
-        };
+        let Some(bytes) = self.get(&name).await? else { return Ok(None) };
 
         let keys = self.keys();
         blocking(move || {
@@ -233,8 +259,12 @@ impl Archive {
 
     /// Names of the files and directories in a directory.
     pub(crate) async fn names(&self, directory: &str) -> Result<Vec<String>> {
+        let bucket = match &*self.location {
+            Location::Bucket(bucket) => bucket,
+            Location::Member(files) => return files.names(directory).await,
+        };
         let directory = Path::from(directory);
-        let listed = self.bucket.store.list_with_delimiter(Some(&directory)).await?;
+        let listed = bucket.store.list_with_delimiter(Some(&directory)).await?;
 
         let files = listed.objects.iter().map(|object| &object.location);
         Ok(files.chain(&listed.common_prefixes).filter_map(Path::filename).map(str::to_owned).collect())
@@ -251,7 +281,7 @@ impl Archive {
     /// Another archiver may delete the same files.
     pub(crate) async fn delete(&self, names: Vec<String>) -> Result<()> {
         let paths: Vec<object_store::Result<Path>> = names.into_iter().map(Path::from).map(Ok).collect();
-        let mut deletions = self.bucket.store.delete_stream(stream::iter(paths).boxed());
+        let mut deletions = self.writable_bucket()?.store.delete_stream(stream::iter(paths).boxed());
         loop {
             match deletions.try_next().await {
                 Ok(None) => return Ok(()),
@@ -271,7 +301,10 @@ impl Archive {
 
 impl fmt::Debug for Archive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Archive({})", self.bucket.store)
+        match &*self.location {
+            Location::Bucket(bucket) => write!(f, "Archive({})", bucket.store),
+            Location::Member(files) => write!(f, "Archive(member {})", files.member),
+        }
     }
 }
 
@@ -294,6 +327,8 @@ pub(crate) async fn records(compressed: Compressed) -> Result<Vec<Record>> {
 }
 
 /// Megabytes are compressed and encrypted at once, possibly in the process of an API server.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
 }

@@ -3,6 +3,7 @@
 //! ```text
 //! archiver   an ordinary client of storage: watch > segments; snapshots, summaries and retention beside them
 //! reader     bounds and gaps, the state at a moment, the history of keys, verification
+//! member     the archive that a storage member keeps on its own disk, and serves to API servers
 //! tip        the newest segment, and evidence of lost ones       summary  which files have a key
 //! files      names of files, and their conditional creation      bucket   a directory or S3
 //! manifest   what the archive contains; each segment has one     format   content of files
@@ -18,6 +19,7 @@ mod files;
 mod format;
 mod keys;
 mod manifest;
+mod member;
 mod reader;
 mod refusal;
 mod summary;
@@ -32,6 +34,7 @@ pub use files::Archive;
 pub use format::Record;
 pub use keys::Keys;
 pub use manifest::{ClockJump, KeyUse, Moment, Position, Span};
+pub use member::{HistoryLimits, SpareBytes, keep_history};
 pub use reader::{ArchiveKey, Progress, Reader, Scan, ScanEnd, Target, is_at_limit};
 pub use refusal::Refusal;
 pub use summary::Selection;

@@ -12,12 +12,15 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// Most encryption keys that a manifest lists. Their names come from stored values.
 pub(crate) const KEY_NAMES_MAX: usize = 256;
 /// Most jumps of the clock that a span lists. Further ones extend the last.
 const CLOCK_JUMPS_MAX: usize = 64;
+/// Most ranges of late changes that a span lists. Further ones extend the last.
+const LATE_RANGES_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Manifest {
@@ -68,6 +71,9 @@ pub struct Span {
     /// Where the clock that labels its revisions has jumped, oldest first.
     #[serde(default)]
     pub clock_jumps: Vec<ClockJump>,
+    /// Revisions whose times are vague, because the archiver was down when they were committed. Oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub late: Vec<RangeInclusive<u64>>,
     /// Sequence number of the segment that began it.
     pub(crate) began: u64,
     /// Oldest first, and at least one.
@@ -218,6 +224,15 @@ impl Span {
         self.complete_until = Timestamp::default();
     }
 
+    /// Records that the time of the newest revision is vague.
+    pub(crate) fn note_late(&mut self, revision: u64) {
+        let is_full = self.late.len() >= LATE_RANGES_MAX;
+        match self.late.last_mut() {
+            Some(last) if is_full || revision <= last.end() + 1 => *last = *last.start()..=revision,
+            _ => self.late.push(revision..=revision),
+        }
+    }
+
     /// Number of its snapshots.
     pub fn snapshot_count(&self) -> usize {
         self.snapshots.len()
@@ -345,6 +360,10 @@ impl Manifest {
             span.clock_jumps.retain(|jump| jump.resumed.sequence >= sequence);
         }
         self.spans.retain(|span| !span.snapshots.is_empty());
+        for span in &mut self.spans {
+            let first = span.first().revision;
+            span.late.retain(|late| *late.end() > first);
+        }
         self.keys.retain(|used| used.last.sequence >= sequence);
         self.file_keys.retain(|used| used.last.sequence >= sequence);
     }

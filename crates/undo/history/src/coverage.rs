@@ -26,14 +26,20 @@ pub(crate) struct Coverage {
 }
 
 impl Coverage {
-    /// Joins the periods that continue each other, as storage continues the archive.
+    /// Joins the periods that overlap or continue each other, as storage continues an archive.
     pub(crate) fn new(mut periods: Vec<Period>, reason: String) -> Coverage {
+        periods.sort_by_key(|period| period.first.revision);
         periods.dedup_by(|later, earlier| {
-            let continues = earlier.last.revision == later.first.revision;
-            if continues {
+            if later.first.revision > earlier.last.revision {
+                return false;
+            }
+
+            // For an old revision, an API server knows only the time of its own start.
+            earlier.first.time = earlier.first.time.min(later.first.time);
+            if (later.last.revision, later.last.time) > (earlier.last.revision, earlier.last.time) {
                 earlier.last = later.last;
             }
-            continues
+            true
         });
         Coverage { periods, reason }
     }
@@ -123,6 +129,15 @@ mod tests {
         assert_eq!([4, 7, 15, 35].map(|at| coverage.last_known(at)), [None, Some(7), Some(10), Some(35)]);
         assert_eq!([0, 9, 10, 40].map(|after| coverage.period_after(after).last.revision), [10, 10, 40, 40]);
         assert_eq!([10, 15, 30].map(|time| coverage.is_gap(Timestamp(time))), [false, true, false]);
+    }
+
+    #[test]
+    fn one_archive_fills_the_gap_of_another() {
+        let periods = vec![period(5, 10), period(20, 40), period(8, 25), period(30, 35)];
+        let coverage = Coverage::new(periods, String::new());
+
+        assert_eq!((coverage.start().revision, coverage.end().revision), (5, 40));
+        assert!(coverage.notes(5, u64::MAX).is_empty());
     }
 
     #[test]

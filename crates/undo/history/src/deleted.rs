@@ -103,7 +103,10 @@ async fn add_root(
             sentences.push(format!(
                 "No known revision has that time, but one from before the start of this server may. Choose one with \
                  `pintle history --since revision={first}`, and pass it as --at revision=N."
-));
+            ));
+        }
+        if source.archive_count() > 0 {
+            sentences.extend(source.notes_on_unread_archives());
         }
         sentences.extend(request.objects.note_if_unknown(root));
         if first_visible > 0 {
@@ -158,7 +161,9 @@ async fn choose_version(
     while let Some(revision) = source.coverage.last_known(deleting.saturating_sub(1)) {
         let Some(record) = source.value(key, revision).await? else { break };
         if !is_terminating(request, root, &record).await {
-            let gaps = source.coverage.notes(revision, deleting);
+            // The last deletion may be another one, in a later gap.
+            let until = if request.when("at")?.is_some() { deleting } else { u64::MAX };
+            let gaps = source.coverage.notes(revision, until);
             report.is_incomplete = !gaps.is_empty();
             report.notes.extend(gaps);
             return Ok(Some((revision, record)));

@@ -30,5 +30,5 @@ pub use authors::AuthorLog;
 pub use marks::Marks;
 pub use objects::Objects;
 pub use request::{Host, report};
-pub use source::{NoArchive, Recent, Source, storage_failure};
+pub use source::{NoArchive, Recent, Source, is_archive_failure, storage_failure};
 pub use viewer::Action;

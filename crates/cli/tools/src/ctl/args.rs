@@ -235,6 +235,9 @@ pub(super) struct DefragArgs {
     /// Also replace the Raft log and the snapshots, which keep compacted values
     #[arg(long)]
     pub(super) purge_log: bool,
+    /// Also delete the member's history, so that earlier changes can't be shown or undone
+    #[arg(long)]
+    pub(super) purge_history: bool,
 }
 
 /// Flags of `endpoint hashkv`.

@@ -8,7 +8,7 @@ use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
 use super::request_error::{RequestError, with_advice};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
-use pintle_raftstore::etcd_api::PURGE_LOG;
+use pintle_raftstore::etcd_api::{PURGE_HISTORY, PURGE_LOG};
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{CompactionRequest, DefragmentRequest};
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
     let mut errors = Vec::new();
     for address in &targets.addresses {
         let started = Instant::now();
-        let outcome = defragment(cluster, address, args.purge_log).await;
+        let outcome = defragment(cluster, address, args).await;
         let took = took(started.elapsed());
         match outcome {
             Ok(()) => outln!("Finished defragmenting etcd member[{address}]. took {took}"),
@@ -46,23 +46,36 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
     }
 }
 
-async fn defragment(cluster: &Cluster, address: &Endpoint, purges_log: bool) -> Result<(), RequestError> {
+async fn defragment(cluster: &Cluster, address: &Endpoint, args: DefragArgs) -> Result<(), RequestError> {
     let mut request = Request::new(DefragmentRequest {});
-    if purges_log {
+    if args.purge_log {
         request.metadata_mut().insert(PURGE_LOG, MetadataValue::from_static("true"));
+    }
+    if args.purge_history {
+        request.metadata_mut().insert(PURGE_HISTORY, MetadataValue::from_static("true"));
     }
 
     let mut connection = cluster.connect(address).await?;
     let call = async {
         let response = connection.maintenance.defragment(request).await?;
-        let has_purged = response.metadata().contains_key(PURGE_LOG);
-        Ok(response.map(|_| has_purged))
+        let metadata = response.metadata().clone();
+        Ok(response.map(|_| metadata))
     };
-    let has_purged = within(DEFRAG_MAX, call).await?;
+    let metadata = within(DEFRAG_MAX, call).await?;
 
-    if purges_log && !has_purged {
-        let text = "it has kept its log: --purge-log needs a current release of Pintle";
-        return Err(RequestError::Response(text.to_owned()));
+    for (is_wanted, key, part) in
+        [(args.purge_log, PURGE_LOG, "log"), (args.purge_history, PURGE_HISTORY, "history")]
+    {
+        if is_wanted && !metadata.contains_key(key) {
+            let text = format!("it has kept its {part}: --purge-{part} needs a current release of Pintle");
+            return Err(RequestError::Response(text));
+        }
+    }
+    if metadata.get(PURGE_HISTORY).is_some_and(|is_purged| is_purged == "false") {
+        errln!(
+            "warning: the history of {address} still has old values; --purge-history deletes it, and earlier changes \
+             can't be undone then"
+        );
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Gives revisions the times that `pintle history` shows, stores the users of writes, and reports an unusable archive
-//! early.
+//! Gives revisions the times that `pintle history` shows, stores the users of writes, and reports how far back
+//! history reaches.
 
 use futures_util::future::join_all;
 use pintle_handlers::Server;
@@ -13,12 +13,15 @@ use tokio::time::{sleep, timeout};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Time for storing the last users when the server stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time before the first report of the reach. An archiver that has started with this server has its first segment by then.
+const FIRST_REPORT_AFTER: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(server: Arc<Server>) {
     // Each storage cluster has its own loop, so that an outage of one does not delay the others.
     let storing =
         join_all(server.storage.clusters.indexes().map(|cluster| keep_storing_authors(&server, cluster)));
-    tokio::join!(check_archive(&server), mark_times(&server), storing);
+    tokio::join!(report_reach(&server), mark_times(&server), storing);
 }
 
 /// Stores the users of the last writes. All requests and loops must have ended.
@@ -31,14 +34,23 @@ pub(crate) async fn finish(server: &Server) {
     }
 }
 
-/// Not an error of the start, because the server works without its archive.
-async fn check_archive(server: &Server) {
-    let Some(archive) = &server.config.archive else {
-        tracing::info!(compaction_interval = ?server.config.compaction_interval, "history and undo reach back only to the last compaction; --archive-url extends them");
-        return;
-    };
-    if let Err(error) = server.storage.history.open_archive(archive).await {
-        tracing::warn!(%error, "the archive can't be opened; history ends at the last compaction");
+/// Sets the gauge. The log gets a line after the start, and when an archive has appeared or gone.
+async fn report_reach(server: &Server) {
+    let mut logged_archives = None;
+    sleep(FIRST_REPORT_AFTER).await;
+    loop {
+        match server.open_history(ClusterIndex::MAIN, None).await {
+            Ok(source) => {
+                metrics::gauge!("pintle_history_oldest_timestamp_seconds")
+                    .set(source.start().0 as f64 / 1000.0);
+                let archives = source.archive_count();
+                if logged_archives.replace(archives) != Some(archives) {
+                    tracing::info!(archives, reach = source.reach(), "history for undo");
+                }
+            }
+            Err(status) => tracing::debug!(error = %status.message, "finding the reach of history failed"),
+        }
+        sleep(REPORT_INTERVAL).await;
     }
 }
 

@@ -2,7 +2,7 @@
 //! `/readyz` to check whether there is a quorum.
 
 use super::interceptor::Needs;
-use super::{CLUSTER_VERSION, MAX_CLUSTER_VERSION, PURGE_LOG, Service, snapshot};
+use super::{CLUSTER_VERSION, MAX_CLUSTER_VERSION, PURGE_HISTORY, PURGE_LOG, Service, snapshot};
 use crate::node::ETCD_VERSION;
 use crate::node::{Alarm, AlarmKind, NodeError};
 use crate::store::{DefragmentError, ReadError};
@@ -130,11 +130,16 @@ impl Maintenance for Service {
         request: Request<DefragmentRequest>,
     ) -> Result<Response<DefragmentResponse>, Status> {
         let purges_log = request.metadata().contains_key(PURGE_LOG);
+        let purges_history = request.metadata().contains_key(PURGE_HISTORY);
         self.admit_to_learner(request, Needs::Root).await?;
 
         // First, because it also waits until this member has applied the last compaction.
         if purges_log {
             self.node.purge_log().await?;
+        }
+        if purges_history {
+            let purged = self.node.purge_history().await;
+            purged.map_err(|error| Status::internal(format!("can't delete the history: {error}")))?;
         }
 
         let store = Arc::clone(self.node.store());
@@ -147,6 +152,12 @@ impl Maintenance for Service {
         let mut response = Response::new(DefragmentResponse { header: Some(self.node.header()) });
         if purges_log {
             response.metadata_mut().insert(PURGE_LOG, MetadataValue::from_static("true"));
+        }
+        let history = self.node.history_directory();
+        if purges_history {
+            response.metadata_mut().insert(PURGE_HISTORY, MetadataValue::from_static("true"));
+        } else if purges_log && blocking(move || history.exists()).await? {
+            response.metadata_mut().insert(PURGE_HISTORY, MetadataValue::from_static("false"));
         }
         Ok(response)
     }

@@ -4,13 +4,14 @@
 //! interceptor                                     who the client is, and whether this member serves it
 //! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services; `auth` also has our tenants,
 //!                                                 and `maintenance` the gRPC health checks
-//! batch                                           our extension for API servers: many calls; `kv` has that for scans
+//! batch  history                                  our extensions for API servers; `kv` has that for scans
 //! status  message_limit                           errors as gRPC status
 //! ```
 
 mod auth;
 mod batch;
 mod cluster;
+mod history;
 mod interceptor;
 mod kv;
 mod lease;
@@ -30,6 +31,7 @@ use pintle_wire::etcdserverpb::maintenance_server::MaintenanceServer;
 use pintle_wire::etcdserverpb::watch_server::WatchServer;
 use pintle_wire::grpc::health::health_server::HealthServer;
 use pintle_wire::pintle::batch::batch_server::BatchServer;
+use pintle_wire::pintle::history::history_server::HistoryServer;
 use pintle_wire::pintle::scan::scan_server::ScanServer;
 use pintle_wire::pintle::tenants::tenants_server::TenantsServer;
 use std::sync::Arc;
@@ -39,6 +41,9 @@ use tonic::service::Routes;
 /// Metadata of a `Defragment` request that also asks to remove the earlier log and snapshots. The response repeats it,
 /// because etcd and earlier releases ignore it.
 pub const PURGE_LOG: &str = "pintle-purge-log";
+/// Metadata of a `Defragment` request that also asks to delete the member's history. The response has it with the value
+/// `true` then. The value is `false` if only the log was purged, and the history still has old values.
+pub const PURGE_HISTORY: &str = "pintle-purge-history";
 
 /// Metadata of a `Status` response: the cluster version in use.
 pub const CLUSTER_VERSION: &str = "pintle-cluster-version";
@@ -107,6 +112,7 @@ pub fn routes(node: Node, options: Options) -> Routes {
     .add_service(WithEtcdStatus(ClusterServer::from_arc(Arc::clone(&service))))
     .add_service(WithEtcdStatus(AuthServer::from_arc(Arc::clone(&service))))
     .add_service(TenantsServer::from_arc(Arc::clone(&service)))
+    .add_service(HistoryServer::from_arc(Arc::clone(&service)))
     .add_service(HealthServer::from_arc(Arc::clone(&service)))
     .add_service(WithEtcdStatus(MaintenanceServer::from_arc(Arc::clone(&service))))
     .add_service(

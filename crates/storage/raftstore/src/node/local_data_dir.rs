@@ -9,6 +9,7 @@
 //! DIR/log/         the Raft log
 //! DIR/snapshots/   snapshot files
 //! DIR/state/       the state database; built from snapshots and log if it is lost
+//! DIR/history/     an archive of the last changes, for undo; the member runs without it
 //! DIR/reserve      reserved disk space, released when other programs have filled the disk
 //! ```
 

@@ -19,6 +19,7 @@ mod data_dir;
 mod disk_stall;
 mod error;
 pub(crate) mod etcd_guard;
+mod history;
 mod identity;
 mod ids;
 mod integrity;
@@ -135,6 +136,7 @@ struct Inner {
     changing: tokio::sync::Mutex<ReconfigureOptions>,
     /// Reason why members can't be added, if they can't.
     no_new_members: OnceLock<&'static str>,
+    serves_history: AtomicBool,
 }
 
 impl Inner {

@@ -365,6 +365,7 @@ impl Node {
             since_epoch: options.since_epoch,
             changing: tokio::sync::Mutex::default(),
             no_new_members: OnceLock::new(),
+            serves_history: false.into(),
         });
 
         // This comes before the election timer: a member that may have lost data must not campaign.

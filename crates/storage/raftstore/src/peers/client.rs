@@ -5,8 +5,8 @@ use super::credentials::Credentials;
 use super::reachability::{Contact, Reachability};
 use super::traffic::{CountedTransport, PeerTraffic};
 use super::{
-    ConfigError, HASH_TIMEOUT, INTRODUCE_TIMEOUT, MESSAGE_MAX, PeerTls, REQUEST_TIMEOUT, RESPONSE_MAX,
-    SLOW_REQUEST_TIMEOUT, status,
+    ConfigError, HASH_TIMEOUT, HISTORY_TIMEOUT, INTRODUCE_TIMEOUT, MESSAGE_MAX, PeerTls, REQUEST_TIMEOUT,
+    RESPONSE_MAX, SLOW_REQUEST_TIMEOUT, status,
 };
 use crate::raft::{
     self, LockstepStream, Member, Peer, PeerError, PeerFuture, Peers, Rejection, lockstep_requests,
@@ -16,6 +16,7 @@ use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use pintle_storage::dial::{Endpoint, MemberTls, Transport};
 use pintle_tls::ServerTls;
+use pintle_wire::pintle::history;
 use pintle_wire::pintle::peer as wire;
 use pintle_wire::pintle::peer::peer_client::PeerClient;
 use std::collections::HashMap;
@@ -427,6 +428,22 @@ impl Peer for GrpcPeer {
     fn lead(&self, request: wire::LeadRequest) -> PeerFuture<'_, wire::LeadResponse> {
         let request = self.credentials.with(request);
         Box::pin(self.ask(REQUEST_TIMEOUT, async move |mut client| client.lead(request).await))
+    }
+
+    fn read_history(&self, request: history::ReadRequest) -> PeerFuture<'_, history::ReadResponse> {
+        let read = async move {
+            let mut client = self.client(&self.bulk_connection).await?;
+            match client.read_history(self.credentials.with(request)).await {
+                // Earlier releases keep no history.
+                Err(status) if status.code() == tonic::Code::Unimplemented => {
+                    Ok(history::ReadResponse::default())
+                }
+                result => self.record_result(result),
+            }
+        };
+        Box::pin(
+            async move { timeout(HISTORY_TIMEOUT, read).await.unwrap_or_else(|_| Err(self.timed_out())) },
+        )
     }
 
     fn hash(&self, request: wire::HashRequest) -> PeerFuture<'_, wire::HashResponse> {

@@ -6,6 +6,7 @@ use crate::raft::{Member, Peer, PeerError, PeerFuture, Peers, Transport};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use parking_lot::RwLock;
+use pintle_wire::pintle::history;
 use pintle_wire::pintle::peer as wire;
 use pintle_wire::pintle::raft as raft_wire;
 use std::collections::{BTreeMap, BTreeSet};
@@ -202,6 +203,10 @@ impl Peer for InProcessPeer {
 
     fn lead(&self, request: wire::LeadRequest) -> PeerFuture<'_, wire::LeadResponse> {
         Box::pin(self.ask(async move |node| node.lead_for_peer(request).await))
+    }
+
+    fn read_history(&self, request: history::ReadRequest) -> PeerFuture<'_, history::ReadResponse> {
+        Box::pin(self.ask(async move |node| Ok(node.read_own_history(request).await)))
     }
 
     fn hash(&self, request: wire::HashRequest) -> PeerFuture<'_, wire::HashResponse> {

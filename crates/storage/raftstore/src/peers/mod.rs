@@ -42,3 +42,5 @@ const RESPONSE_MAX: usize = i32::MAX as usize;
 const SLOW_REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for hashing a state, which needs to read all of it.
 const HASH_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+/// Timeout of a read of history. While a member hangs, each request for history waits this long.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(3);

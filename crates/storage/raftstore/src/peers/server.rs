@@ -6,6 +6,7 @@ use crate::node::{Node, PeerAccess, PeerCall};
 use crate::raft::{PeerError, Rejection};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
+use pintle_wire::pintle::history;
 use pintle_wire::pintle::peer as wire;
 use pintle_wire::pintle::peer::peer_server::{Peer, PeerServer};
 use pintle_wire::pintle::raft::Vote;
@@ -218,6 +219,14 @@ impl Peer for PeerService {
     ) -> Result<Response<wire::LeadResponse>, Status> {
         let request = self.admit(request).await?;
         respond(self.node().lead_for_peer(request).await)
+    }
+
+    async fn read_history(
+        &self,
+        request: Request<history::ReadRequest>,
+    ) -> Result<Response<history::ReadResponse>, Status> {
+        let request = self.admit(request).await?;
+        Ok(Response::new(self.node().read_own_history(request).await))
     }
 
     async fn hash(

@@ -51,6 +51,8 @@ struct Disk {
     low_since: Option<Instant>,
     /// Whether space is low, or would soon be.
     is_short: bool,
+    /// Bytes that can be written before space is short. `None` before the first measurement.
+    spare_bytes: Option<u64>,
     /// Whether it is about to be low.
     is_scarce: bool,
 }
@@ -80,9 +82,11 @@ impl DiskQuota {
 
         let free_bytes = Some(free.saturating_sub(exhausted_below(reserve)));
         // The margin takes the writes that arrive while a snapshot is written.
-        let is_short = free < reserve.saturating_mul(2).saturating_add(copy + copy / 3);
+        let needed = reserve.saturating_mul(2).saturating_add(copy + copy / 3);
+        let is_short = free < needed;
+        let spare_bytes = Some(free.saturating_sub(needed));
         let is_scarce = free < reserve.saturating_add(reserve / 2).saturating_add(copy);
-        self.0.disk.send_replace(Disk { space, free_bytes, low_since, is_short, is_scarce });
+        self.0.disk.send_replace(Disk { space, free_bytes, low_since, is_short, spare_bytes, is_scarce });
 
         if space == before.space {
             return;
@@ -145,6 +149,11 @@ impl DiskQuota {
     /// Whether this member should free space, although that makes it write more.
     pub fn is_short(&self) -> bool {
         self.0.disk.borrow().is_short || self.awaits_space()
+    }
+
+    /// Bytes that can be written before space is short. `None` before the first measurement.
+    pub fn spare_bytes(&self) -> Option<u64> {
+        if self.awaits_space() { Some(0) } else { self.0.disk.borrow().spare_bytes }
     }
 
     /// Whether this member has to free all that it can, because writes or a snapshot are rejected, or soon will be.

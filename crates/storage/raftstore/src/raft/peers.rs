@@ -3,6 +3,7 @@
 use super::types::Member;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use pintle_wire::pintle::history;
 use pintle_wire::pintle::peer::{
     AppendRequest, AppendResponse, ChangeMembershipRequest, ChangeMembershipResponse, FetchSnapshotRequest,
     HashRequest, HashResponse, InstallSnapshotRequest, InstallSnapshotResponse, IntroduceResponse,
@@ -117,4 +118,6 @@ pub trait Peer: Debug + Send + Sync + 'static {
     fn lead(&self, request: LeadRequest) -> PeerFuture<'_, LeadResponse>;
     /// Requests the hash of the member's state.
     fn hash(&self, request: HashRequest) -> PeerFuture<'_, HashResponse>;
+    /// Reads from the member's own history.
+    fn read_history(&self, request: history::ReadRequest) -> PeerFuture<'_, history::ReadResponse>;
 }

@@ -33,6 +33,7 @@ async fn assert_rejected(peer: &dyn Peer, from: u64) {
     ));
     assert!(is_rejected_as_non_member(peer.read_index(ReadIndexRequest::default()).await));
     assert!(is_rejected_as_non_member(peer.hash(HashRequest { revision: 0 }).await));
+    assert!(is_rejected_as_non_member(peer.read_history(Default::default()).await));
 
     let change = ChangeMembershipRequest { change: Some(Change::Remove(1)), ..Default::default() };
     assert!(is_rejected_as_non_member(peer.change_membership(change).await));

@@ -12,6 +12,7 @@ use crate::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use pintle_wire::pintle::history;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -135,6 +136,10 @@ impl Storage for Etcd {
 
     fn status(&self) -> StorageFuture<'_, Status> {
         Box::pin(self.fetch_status())
+    }
+
+    fn read_history(&self, request: history::ReadRequest) -> StorageFuture<'_, history::ReadResponse> {
+        Box::pin(self.fetch_history(request))
     }
 
     fn auth(&self) -> StorageFuture<'_, crate::AuthReport> {

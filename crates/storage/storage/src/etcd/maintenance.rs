@@ -1,5 +1,6 @@
-//! Status of a member.
+//! The status of members, and the files of their history.
 
+use pintle_wire::pintle::history;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +33,18 @@ impl Etcd {
             MemberStatus { address, status: status.await }
         };
         join_all(self.pool.sessions().into_iter().map(member_status)).await
+    }
+
+    pub(super) async fn fetch_history(&self, request: history::ReadRequest) -> Result<history::ReadResponse> {
+        let send = |session: &Session, request| {
+            let mut client = session.history.clone();
+            async move { client.read(request).await }
+        };
+        match call(&self.pool, CallOptions::read(self.options.call_timeout), request, send).await {
+            // etcd and earlier releases keep no history.
+            Err(failed) if failed.unimplemented => Ok(history::ReadResponse::default()),
+            other => Ok(other?),
+        }
     }
 
     pub(super) async fn fetch_status(&self) -> Result<Status> {

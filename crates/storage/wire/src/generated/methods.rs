@@ -45,6 +45,7 @@ pub const METHODS: &[GrpcMethod] = &[
     GrpcMethod { service: "grpc.health.v1.Health", name: "Watch", kind: "server_stream" },
     GrpcMethod { service: "pintle.tenants.Tenants", name: "Get", kind: "unary" },
     GrpcMethod { service: "pintle.tenants.Tenants", name: "Change", kind: "unary" },
+    GrpcMethod { service: "pintle.history.History", name: "Read", kind: "unary" },
     GrpcMethod { service: "pintle.scan.Scan", name: "Scan", kind: "server_stream" },
     GrpcMethod { service: "pintle.batch.Batch", name: "Calls", kind: "bidi_stream" },
 ];

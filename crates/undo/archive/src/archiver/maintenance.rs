@@ -86,7 +86,7 @@ impl Archiver {
         let is_due = age >= self.settings.snapshot_interval
             || former_keys.any(|used| used.last.sequence >= last.at.sequence)
             || span.last.revision - last.at.revision >= SNAPSHOT_REVISIONS
-            || self.settings.max_bytes.is_some_and(|max| segment_bytes >= max / 4)
+            || segment_bytes >= self.max_bytes(manifest) / 4
             || lost > last.at.sequence;
         if !is_due || span.last.sequence == last.at.sequence {
             return Ok(());

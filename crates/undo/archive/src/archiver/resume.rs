@@ -4,12 +4,12 @@
 //! against the manifest, for a restore while no archiver ran.
 
 use super::session::IDLE_INTERVALS;
-use super::{Archiver, measure};
+use super::{Archiver, Host, measure};
 use crate::error::{Error, Result};
 use crate::files::{HEARTBEATS, segment_name};
 use crate::format::{Head, Record, Segment};
 use crate::keys::{FORMAT, FORMAT_WITH_USERS};
-use crate::manifest::{Manifest, Position, Span, Users};
+use crate::manifest::{Manifest, Position, Span, Users, Witness};
 use crate::tip::{Evidence, Tip};
 use pintle_sources::Sources;
 use pintle_storage::{Error as StorageError, KeyRange, RangeRequest, Revision};
@@ -85,7 +85,7 @@ impl Archiver {
     /// Fails if the archiver of another cluster is still writing, such as when a restore drill was given the URL of
     /// production. An archiver without changes writes only every few intervals, so this waits twice as long.
     async fn check_abandoned(&self, head: &Head, next: u64, cluster: u64) -> Result<()> {
-        if self.handover.lock().own_segment == head.id {
+        if matches!(self.host, Host::Member(_)) || self.handover.lock().own_segment == head.id {
             return Ok(());
         }
 
@@ -134,8 +134,17 @@ impl Archiver {
             return Ok(Continuity::Diverged);
         }
 
-        // Without a witness, the read only shows whether the end is compacted.
-        let witness = manifest.witness.as_ref();
+        match self.compare_with(manifest.witness.as_ref(), span).await? {
+            // The archive of a member is in its own data directory, so it needs no witness.
+            Continuity::Compacted if matches!(self.host, Host::Member(_)) => {
+                self.compare_with(None, span).await
+            }
+            continuity => Ok(continuity),
+        }
+    }
+
+    /// Without a witness, the read only shows whether the end is compacted.
+    async fn compare_with(&self, witness: Option<&Witness>, span: &Span) -> Result<Continuity> {
         let key = witness.map_or_else(|| vec![0], |witness| witness.key.clone());
         let at = witness.map_or(span.last.revision, |witness| witness.at);
         let kvs = match self.storage.range(RangeRequest::new(KeyRange::key(key)).at(Revision::new(at))).await
@@ -173,6 +182,7 @@ impl Archiver {
             complete_until: offset.label(mark.current),
             cluster,
             clock_jumps: Vec::new(),
+            late: Vec::new(),
             began: sequence,
             snapshots: Vec::new(),
             users: self.handover.lock().users.take().filter(|users| *users != Users::default()),

@@ -25,6 +25,8 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of intervals after which a segment without changes records that there were none.
 pub(super) const IDLE_INTERVALS: u32 = 5;
+/// Uncertainty of a time from which readers prefer another archive. By default, the marks are a second apart.
+const LATE_AFTER: Duration = Duration::from_secs(2);
 /// Attempts to create a segment while another archiver takes its number.
 const ATTEMPTS_MAX: usize = 5;
 
@@ -240,6 +242,9 @@ impl<'a> Session<'a> {
             record.time = committed(record).max(span.last.time);
             let earliest = complete_until(record.revision - 1).unwrap_or_default();
             record.earliest = earliest.max(span.complete_until).min(record.time);
+            if record.time.since(record.earliest) > LATE_AFTER {
+                span.note_late(record.revision);
+            }
 
             span.last.revision = record.revision;
             span.last.time = record.time;

@@ -3,7 +3,7 @@
 //! A snapshot is read at the exact revision with which a segment ends. It is no file of storage, so the archive has one
 //! format for Pintle and etcd.
 
-use super::{Archiver, Settings, leases, measure};
+use super::{Archiver, leases, measure};
 use crate::error::{Error, Result};
 use crate::files::{part_name, snapshot_summary_name};
 use crate::format::{BATCH_BYTES, Record, add_key_names, compress};
@@ -15,6 +15,7 @@ use pintle_encryption::KeyName;
 use pintle_sources::Sources;
 use pintle_storage::{KeyRange, RangeRequest, Revision, read_pages};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// Number of keys in a page, from storage that has no scans. Each may have 1.5 MiB.
 const PAGE_KEYS: u64 = 256;
@@ -76,7 +77,9 @@ impl Archiver {
         }
 
         // All that stays depends on this snapshot, so nothing is dropped unless it is still intact.
-        let Some(oldest) = oldest_needed(manifest, &proposal.snapshot, &self.settings) else { return Ok(()) };
+        let oldest =
+            oldest_needed(manifest, &proposal.snapshot, self.settings.retention, self.max_bytes(manifest));
+        let Some(oldest) = oldest else { return Ok(()) };
         let error = match self.archive.check_snapshot(&oldest).await {
             Ok(None) => {
                 proposal.keep_from = oldest.at.sequence;
@@ -158,17 +161,22 @@ impl Archiver {
 }
 
 /// The oldest snapshot that retention needs, if there are older ones.
-fn oldest_needed(manifest: &Manifest, new: &Snapshot, settings: &Settings) -> Option<Snapshot> {
+fn oldest_needed(
+    manifest: &Manifest,
+    new: &Snapshot,
+    retention: Duration,
+    max_bytes: u64,
+) -> Option<Snapshot> {
     let mut snapshots = manifest.snapshots();
     snapshots.push(new);
 
     // Either clock alone could be wrong, and keeping files for too long does less harm than deleting them early.
     let age =
         |snapshot: &Snapshot| new.taken.since(snapshot.taken).min(new.uptime.saturating_sub(snapshot.uptime));
-    let mut oldest = snapshots.iter().rposition(|snapshot| age(snapshot) >= settings.retention).unwrap_or(0);
+    let mut oldest = snapshots.iter().rposition(|snapshot| age(snapshot) >= retention).unwrap_or(0);
 
     // The last quarter is for the segments until the next snapshot.
-    let size_max = settings.max_bytes.map_or(u64::MAX, |max| max / 4 * 3);
+    let size_max = max_bytes / 4 * 3;
     while oldest + 1 < snapshots.len() && manifest.size_with(&snapshots[oldest..]) > size_max {
         oldest += 1;
     }

@@ -10,7 +10,7 @@ use crate::summary::Selection;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeInclusive};
 
 /// Size in bytes from which no further versions of a key are read.
 const VERSIONS_BYTES_MAX: usize = 16 << 20;
@@ -49,14 +49,21 @@ pub enum ScanEnd {
 
 impl Reader {
     /// Up to `limit` versions and deletions of a key in a span of this reader, newest first. The oldest may be the
-    /// version with which the span began: its revision is not above that of [`Span::first`].
+    /// version that it had at the start of the `revisions`, or of the span.
     ///
     /// # Errors
     /// [`Error::Damaged`](crate::Error::Damaged) if a file that may have the key can't be read.
-    pub async fn versions(&self, span: &Span, key: &[u8], limit: usize) -> Result<Vec<Record>> {
+    pub async fn versions(
+        &self,
+        span: &Span,
+        key: &[u8],
+        revisions: RangeInclusive<u64>,
+        limit: usize,
+    ) -> Result<Vec<Record>> {
+        let (first, last) = revisions.into_inner();
         let keys = BTreeSet::from([Bytes::copy_from_slice(key)]);
         let selection = Selection::Keys(&keys);
-        let sequences = span.first().sequence + 1..=span.last.sequence;
+        let sequences = span.first().sequence + 1..=self.segment_after(span, last).await?;
         let mut search = Search::new(self, selection, sequences, Order::NewestFirst);
         let mut versions = Vec::new();
 
@@ -64,11 +71,11 @@ impl Reader {
             let mut segments = self.segments(candidates.into_iter());
             while let Some(segment) = segments.try_next().await? {
                 let found = selected_records(segment, selection).await?;
-                versions.extend(found.iter().rev().map(Record::detached));
-
-                if is_at_limit(&versions, limit) {
-                    versions.truncate(limit);
-                    return Ok(versions);
+                for version in found.iter().rev().filter(|record| record.revision <= last) {
+                    versions.push(version.detached());
+                    if version.revision <= first || is_at_limit(&versions, limit) {
+                        return Ok(versions);
+                    }
                 }
             }
         }
@@ -100,11 +107,7 @@ impl Reader {
         visit: &mut (dyn FnMut(Record) -> ControlFlow<()> + Send),
     ) -> Result<ScanEnd> {
         let before = self.last_segment_within(span, span.whole(), Target::Revision(scan.after)).await?;
-        let mut newest = span.last.sequence;
-        if scan.last < span.last.revision {
-            newest =
-                self.last_segment_within(span, span.whole(), Target::Revision(scan.last)).await?.sequence + 1;
-        }
+        let newest = self.segment_after(span, scan.last).await?;
 
         let mut search = Search::new(self, scan.selection, before.sequence + 1..=newest, Order::OldestFirst);
         while let Some(candidates) = search.next(scan.read_ahead).await? {
@@ -125,5 +128,13 @@ impl Reader {
             }
         }
         Ok(ScanEnd::Complete)
+    }
+
+    /// The number of the first segment that ends after a revision, or else of the last one in the span.
+    async fn segment_after(&self, span: &Span, revision: u64) -> Result<u64> {
+        if revision >= span.last.revision {
+            return Ok(span.last.sequence);
+        }
+        Ok(self.last_segment_within(span, span.whole(), Target::Revision(revision)).await?.sequence + 1)
     }
 }

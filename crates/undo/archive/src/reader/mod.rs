@@ -12,7 +12,7 @@ pub use history::{Scan, ScanEnd, is_at_limit};
 pub use locate::Target;
 
 use crate::error::{Damage, Error, Result};
-use crate::files::{Archive, records};
+use crate::files::{Archive, Location, records};
 use crate::format::{Record, Segment};
 use crate::manifest::{KeyUse, Manifest, Position, Span};
 use crate::summary::Selection;
@@ -81,6 +81,14 @@ impl Reader {
     /// Bounds of the archive, oldest first and at least one. Nothing is known of the time between two spans.
     pub fn spans(&self) -> &[Span] {
         &self.manifest.spans
+    }
+
+    /// The ID of the storage member that keeps it, if one does.
+    pub fn member(&self) -> Option<&str> {
+        match &*self.archive.location {
+            Location::Member(files) => Some(&files.member),
+            Location::Bucket(_) => None,
+        }
     }
 
     /// Set if the newest segments are damaged or missing. The last span then ends before them.

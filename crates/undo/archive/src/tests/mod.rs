@@ -157,9 +157,12 @@ async fn two_archivers_keep_each_revision_and_the_history_of_keys() {
     assert!(reader.verify(&mut |_, _| {}).await.unwrap().is_empty());
     assert_eq!(state(&reader, Target::Latest, b"rare").await.unwrap()[0].lease_ttl, 3600);
 
-    assert_eq!(revisions(&reader.versions(span, b"rare", 10).await.unwrap()), [changed, created]);
-    assert_eq!(revisions(&reader.versions(span, b"rare", 1).await.unwrap()), [changed]);
-    let versions = reader.versions(span, b"paged/7", 10).await.unwrap();
+    assert_eq!(
+        revisions(&reader.versions(span, b"rare", 0..=u64::MAX, 10).await.unwrap()),
+        [changed, created]
+    );
+    assert_eq!(revisions(&reader.versions(span, b"rare", 0..=u64::MAX, 1).await.unwrap()), [changed]);
+    let versions = reader.versions(span, b"paged/7", 0..=u64::MAX, 10).await.unwrap();
     assert_eq!((versions.len(), versions[0].revision, versions[0].is_deletion()), (2, deleted, true));
 }
 
@@ -464,6 +467,9 @@ async fn archive_of_format_1_opens() {
         earliest: Timestamp(1500),
     };
     assert_eq!(state(&reader, Target::Latest, b"").await.unwrap(), [expected]);
-    assert_eq!(revisions(&reader.versions(&reader.spans()[0], b"a", 10).await.unwrap()), [4, 2]);
+    assert_eq!(
+        revisions(&reader.versions(&reader.spans()[0], b"a", 0..=u64::MAX, 10).await.unwrap()),
+        [4, 2]
+    );
     assert_eq!(reader.encryption_keys()[0].key.name, "key1");
 }

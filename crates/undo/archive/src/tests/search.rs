@@ -69,7 +69,8 @@ async fn rare_keys_are_found_without_reading_the_other_segments() {
     assert!(files_since(start) < 50, "{} files", files_since(start));
 
     let start = Instant::now();
-    let versions = reader.versions(&reader.spans()[0], &Bytes::from("/busy/rare"), 100).await.unwrap();
+    let versions =
+        reader.versions(&reader.spans()[0], &Bytes::from("/busy/rare"), 0..=u64::MAX, 100).await.unwrap();
     assert_eq!(Vec::from_iter(versions.iter().rev().map(|version| version.revision)), rare);
     assert!(files_since(start) < 50, "{} files", files_since(start));
 

@@ -81,24 +81,25 @@ impl Source<'_> {
     async fn search_archive(&self, mut search: Search) -> Result<Search, Status> {
         let keys = BTreeSet::from([authors_key(self.storage_prefix)]);
         let last_time = search.last_time;
-        let mut searched_until = 0;
+        let mut searched_until = 0_u64;
 
-        // The changes may lie on both sides of a gap.
-        while let Some(&after) = search.missing.range(searched_until..).next()
-            && let Some((reader, span)) = self.span_with(after)
-        {
+        // The changes may lie on both sides of a gap, and the user of a change may be in the next piece.
+        while let Some((after, piece)) = search.missing.iter().find_map(|missing| {
+            let after = searched_until.max(*missing);
+            Some((after, self.piece_after(after)?))
+        }) {
             let scan = Scan {
                 selection: Selection::Keys(&keys),
                 after,
-                last: span.last.revision,
+                last: piece.last,
                 read_ahead: READ_AHEAD,
                 pauses: &|end| end.time.since(last_time) > HORIZON,
             };
-            let ended = reader.changes(span, scan, &mut |batch| search.add(&batch)).await;
+            let ended = piece.reader.changes(piece.span(), scan, &mut |batch| search.add(&batch)).await;
             if let ScanEnd::Paused(revision) = ended.map_err(archive_failure)? {
-                search.missing.retain(|missing| *missing > revision);
+                search.missing.retain(|missing| !(after..=revision).contains(missing));
             }
-            searched_until = span.last.revision + 1;
+            searched_until = piece.last;
         }
         Ok(search)
     }

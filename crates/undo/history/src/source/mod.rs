@@ -1,13 +1,16 @@
-//! The history of one storage cluster as records, whose values may be encrypted at rest: the spans of the archive's
-//! last timeline, and then what storage has not compacted. Either of the two may be absent.
+//! The history of one storage cluster as records, whose values may be encrypted at rest: the spans of the last
+//! timeline of each archive, and what storage has not compacted. Either of the two may be absent.
+//! Storage has no times, so it only fills in what no archive has.
 
 mod authors;
+mod pieces;
 mod read;
 mod recent;
 
 pub use recent::{Recent, storage_failure};
 
 use crate::coverage::{Coverage, Period, Point, describe};
+use pieces::Piece;
 use pintle_archive::{Error, Moment, Reader, Record, Span, Target, Timestamp};
 use pintle_meta::Status;
 use pintle_reports::history::{Author, When};
@@ -15,6 +18,10 @@ use pintle_storage::ClusterIndex;
 use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+
+const UNREADABLE: &str = "the archive can't be read";
+const NO_HISTORY: &str =
+    "Storage has compacted them. No member has a history of them (see --history-retention)";
 
 /// Receives records until it breaks. It keeps one only [detached](Record::detached).
 pub(crate) type Visitor<'a> = &'a mut (dyn FnMut(Record) -> ControlFlow<()> + Send);
@@ -24,26 +31,29 @@ pub(crate) type Visitor<'a> = &'a mut (dyn FnMut(Record) -> ControlFlow<()> + Se
 pub struct Source<'a> {
     pub(crate) cluster: ClusterIndex,
     storage_prefix: &'a str,
-    reader: Option<Arc<Reader>>,
-    /// Storage, and the first revision that is read from it.
+    readers: Vec<Arc<Reader>>,
+    pieces: Vec<Piece>,
+    /// Why further archives are not read.
+    problems: Vec<String>,
+    /// Storage, and the oldest revision that it has.
     recent: Option<(Recent<'a>, Point)>,
     /// Users that this server had not stored yet.
     pending_authors: HashMap<u64, Author>,
     pub(crate) coverage: Coverage,
 }
 
-/// Why an API server does not read the archive.
+/// Why an API server does not read an archive.
 #[derive(Debug, thiserror::Error)]
 pub enum NoArchive {
-    /// It has none.
-    #[error("the API server has no --archive-url")]
-    NotConfigured,
-    /// The resource is in another storage cluster.
-    #[error("the archive is that of the main storage cluster")]
-    OtherCluster,
+    /// Storage denies the files to this server.
+    #[error("storage serves its history only to a user with the role root")]
+    Denied,
     /// The archive does not end in this storage.
     #[error("the archive is that of another storage cluster, or from before a restore")]
     Foreign,
+    /// An earlier attempt of this request has failed with it. Contains its name.
+    #[error("{0} has a file that can't be read")]
+    LeftOut(String),
     /// The bucket hangs.
     #[error("the archive does not respond")]
     TimedOut,
@@ -75,33 +85,47 @@ impl<'a> Source<'a> {
         storage_prefix: &'a str,
         cluster: ClusterIndex,
         recent: Recent<'a>,
-        archive: Result<Reader, NoArchive>,
+        archives: Vec<Result<Reader, NoArchive>>,
     ) -> Result<Source<'a>, Status> {
         // First, so that each user is either among these, or in storage at the current revision.
         let pending_authors = recent.authors.pending();
         let current = recent.storage.revision().await.map_err(storage_failure)?.get();
 
-        let archive = match archive {
-            Ok(reader) if !ends_in(&reader, &recent, current).await? => Err(NoArchive::Foreign),
-            other => other,
+        let mut readers = Vec::new();
+        let mut problems = Vec::new();
+        for archive in archives {
+            match archive {
+                Ok(reader) if ends_in(&reader, &recent, current).await? => readers.push(Arc::new(reader)),
+                Ok(_) => problems.push(NoArchive::Foreign.to_string()),
+                Err(why) => problems.push(why.to_string()),
+            }
+        }
+        let reason = match (readers.first(), problems.first()) {
+            (Some(reader), _) => reason_for_start(reader),
+            (None, Some(why)) => format!("Storage has compacted them, and {why}."),
+            (None, None) if cluster == ClusterIndex::MAIN => {
+                format!("{NO_HISTORY}, and the API server has no --archive-url.")
+            }
+            (None, None) => format!("{NO_HISTORY}."),
         };
-        let reason = match &archive {
-            Ok(reader) => reason_for_start(reader),
-            Err(why) => format!("Storage has compacted them, and {why}."),
-        };
-        let reader = archive.ok().map(Arc::new);
 
-        let mut periods: Vec<Period> = reader.as_deref().map(periods_of).unwrap_or_default();
-        let wanted = periods.last().map_or(1, |period| period.last.revision);
-        let oldest = recent.oldest_revision(wanted).await?;
+        let mut periods: Vec<Period> = readers.iter().flat_map(|reader| periods_of(reader)).collect();
+        let oldest = recent.oldest_revision().await?;
         let first = Point { revision: oldest, time: recent.marks.times_of(oldest).1 };
         periods.push(Period { first, last: Point { revision: current, time: Timestamp::now() } });
+
+        // Another archive may be a moment ahead of the first one, whose times will count once it has caught up.
+        let first_end =
+            readers.first().and_then(|reader| reader.spans().last()).map(|span| span.last.revision);
+        let end = first_end.filter(|end| *end >= oldest).unwrap_or(u64::MAX);
 
         let coverage = Coverage::new(periods, reason);
         Ok(Source {
             cluster,
             storage_prefix,
-            reader,
+            pieces: pieces::choose(&readers, end),
+            readers,
+            problems,
             recent: Some((recent, first)),
             pending_authors,
             coverage,
@@ -113,22 +137,38 @@ impl<'a> Source<'a> {
             cluster: ClusterIndex::MAIN,
             storage_prefix,
             coverage: Coverage::new(periods_of(&reader), reason_for_start(&reader)),
-            reader: Some(reader),
+            pieces: pieces::choose(std::slice::from_ref(&reader), u64::MAX),
+            readers: vec![reader],
+            problems: Vec::new(),
             recent: None,
             pending_authors: HashMap::new(),
         }
     }
 
-    /// How far back it reaches, as a sentence.
-    pub(crate) fn reach(&self) -> String {
-        let start = describe(self.coverage.start());
-        match self.reader {
-            Some(_) => format!("History reaches back to {start}."),
-            None => format!(
-                "History reaches back to {start}. No archive is read, so a change expires when storage compacts it, by \
-                 default after 5 to 10 minutes."
-            ),
+    /// How far back it reaches, and what limits that, in sentences.
+    pub fn reach(&self) -> String {
+        let mut sentences = vec![format!("History reaches back to {}.", describe(self.coverage.start()))];
+        if self.readers.is_empty() {
+            let limit = "No archive is read, so a change expires when storage compacts it, by default after 5 to 10 minutes.";
+            sentences.push(limit.to_owned());
         }
+        sentences.extend(self.notes_on_unread_archives());
+        sentences.join(" ")
+    }
+
+    /// A sentence for each archive that is not read.
+    pub(crate) fn notes_on_unread_archives(&self) -> impl Iterator<Item = String> {
+        self.problems.iter().map(|why| format!("History may lack changes, because {why}."))
+    }
+
+    /// The time of the oldest known state.
+    pub fn start(&self) -> Timestamp {
+        self.coverage.start().time
+    }
+
+    /// The number of archives that are read.
+    pub fn archive_count(&self) -> usize {
+        self.readers.len()
     }
 
     /// The last revision that is read.
@@ -142,41 +182,29 @@ impl<'a> Source<'a> {
             When::Revision(revision) => return Ok(revision.min(self.current())),
             When::Time(time) => time,
         };
-        let marked = self.recent.as_ref().map_or(0, |(recent, _)| recent.marks.revision_at(time));
-        let marked = marked.min(self.current());
-        let Some((reader, newest)) = self.last_span(|_| true) else { return Ok(marked) };
 
-        let ended_before = self.last_span(|span| span.end() < time);
-        let otherwise = ended_before.map_or(marked, |(_, span)| marked.max(span.last.revision));
-        if time > newest.end() && newest.clock_jumps.is_empty() {
-            return Ok(otherwise);
-        }
+        let mut revision = 0;
+        let mut is_archived = false;
+        for reader in &self.readers {
+            let found = archived_revision_at(reader, time, ambiguity).await?;
+            is_archived |= found.is_some();
+            let ended = spans_of(reader).iter().rfind(|span| span.end() < time);
+            let Some(reached) = found.or(ended.map(|span| span.last.revision)) else { continue };
 
-        match reader.locate(Target::Time(time), Some(newest.timeline)).await {
-            Ok(moment) => Ok(moment.position.revision),
-            Err(Error::NotArchived(_)) => Ok(otherwise),
-            Err(Error::AmbiguousTime(moments)) => {
-                let revisions = moments.iter().map(|moment| moment.position.revision);
-                if ambiguity == Ambiguity::TakeEarliest {
-                    return Ok(revisions.min().unwrap_or_default());
+            // An archive decides only for its own pieces.
+            for piece in self.pieces.iter().filter(|piece| Arc::ptr_eq(&piece.reader, reader)) {
+                let begins_there = reached == piece.after && reached == piece.span().first().revision;
+                if reached > piece.after || begins_there {
+                    revision = revision.max(reached.min(piece.last));
                 }
-
-                let choice = |moment: &Moment| {
-                    format!(
-                        "{} (labelled {})",
-                        When::Revision(moment.position.revision),
-                        moment.position.time
-                    )
-                };
-                let choices: Vec<String> = moments.iter().map(choice).collect();
-                Err(Status::bad_request(format!(
-                    "the time is ambiguous, because the clock of the archiver has jumped; name a revision in its \
-                     place, such as {}",
-                    choices.join(" or ")
-                )))
             }
-            Err(error) => Err(archive_failure(error)),
         }
+
+        let marked = self.recent.as_ref().map_or(0, |(recent, _)| recent.marks.revision_at(time));
+        if is_archived && self.piece_with(marked).is_some() {
+            return Ok(revision);
+        }
+        Ok(revision.max(marked.min(self.current())))
     }
 
     /// A time at or before which a known revision was committed.
@@ -192,7 +220,7 @@ impl<'a> Source<'a> {
     /// command that undoes the change.
     pub(crate) fn just_before(&self, change: &Record) -> Timestamp {
         // Once the archive has the change, its own label decides, and that lies between the two times of the marks.
-        let is_archived = self.span_with(change.revision).is_some();
+        let is_archived = self.piece_with(change.revision).is_some();
         let bound =
             if is_archived || change.earliest == Timestamp(0) { change.time } else { change.earliest };
         Timestamp(bound.0 - 1)
@@ -200,19 +228,51 @@ impl<'a> Source<'a> {
 
     /// Where the archive has a revision.
     async fn archived(&self, revision: u64) -> Result<Option<(&Reader, Moment)>, Status> {
-        let Some((reader, span)) = self.span_with(revision) else { return Ok(None) };
-        let moment = reader.locate(Target::Revision(revision), Some(span.timeline)).await;
-        Ok(Some((reader, moment.map_err(archive_failure)?)))
+        let Some(piece) = self.piece_with(revision) else { return Ok(None) };
+        let moment = piece.reader.locate(Target::Revision(revision), Some(piece.span().timeline)).await;
+        Ok(Some((&piece.reader, moment.map_err(archive_failure)?)))
     }
 
-    fn span_with(&self, revision: u64) -> Option<(&Reader, &Span)> {
-        self.last_span(|span| (span.first().revision..=span.last.revision).contains(&revision))
+    /// The piece that has the state at a revision.
+    fn piece_with(&self, revision: u64) -> Option<&Piece> {
+        self.pieces.iter().find(|piece| piece.has_state(revision))
     }
 
-    fn last_span(&self, condition: impl Fn(&Span) -> bool) -> Option<(&Reader, &Span)> {
-        let reader = self.reader.as_deref()?;
-        Some((reader, spans_of(reader).iter().rfind(|span| condition(span))?))
+    /// The piece that has the change after a revision.
+    fn piece_after(&self, revision: u64) -> Option<&Piece> {
+        self.pieces.iter().find(|piece| piece.has_change(revision + 1))
     }
+}
+
+/// `None` if the archive does not have the time.
+async fn archived_revision_at(
+    reader: &Reader,
+    time: Timestamp,
+    ambiguity: Ambiguity,
+) -> Result<Option<u64>, Status> {
+    let Some(newest) = reader.spans().last() else { return Ok(None) };
+    if time > newest.end() && newest.clock_jumps.is_empty() {
+        return Ok(None);
+    }
+
+    let moments = match reader.locate(Target::Time(time), Some(newest.timeline)).await {
+        Ok(moment) => return Ok(Some(moment.position.revision)),
+        Err(Error::NotArchived(_)) => return Ok(None),
+        Err(Error::AmbiguousTime(moments)) => moments,
+        Err(error) => return Err(archive_failure(error)),
+    };
+    if ambiguity == Ambiguity::TakeEarliest {
+        return Ok(moments.iter().map(|moment| moment.position.revision).min());
+    }
+
+    let choice = |moment: &Moment| {
+        format!("{} (labelled {})", When::Revision(moment.position.revision), moment.position.time)
+    };
+    let choices: Vec<String> = moments.iter().map(choice).collect();
+    Err(Status::bad_request(format!(
+        "the time is ambiguous, because the clock of the archiver has jumped; name a revision in its place, such as {}",
+        choices.join(" or ")
+    )))
 }
 
 /// The rights of this cluster must not open the history of another one.
@@ -223,7 +283,7 @@ async fn ends_in(reader: &Reader, recent: &Recent<'_>, current: u64) -> Result<b
 
 fn reason_for_start(reader: &Reader) -> String {
     let is_restored = spans_of(reader).len() < reader.spans().len();
-    if is_restored { "Storage was restored." } else { "The archive begins there." }.to_owned()
+    if is_restored { "Storage was restored." } else { "No archive has them." }.to_owned()
 }
 
 /// The spans of the last timeline. The revisions of earlier ones say nothing about today's namespaces.
@@ -254,5 +314,10 @@ pub(crate) fn archive_failure(error: Error) -> Status {
         other => other.to_string(),
     };
     let problem = text.lines().next().unwrap_or_default();
-    Status::service_unavailable(format!("the archive can't be read: {problem}"))
+    Status::service_unavailable(format!("{UNREADABLE}: {problem}"))
+}
+
+/// Whether a request has failed over an archive, so that another archive may serve it.
+pub fn is_archive_failure(status: &Status) -> bool {
+    status.message.starts_with(UNREADABLE)
 }

@@ -1,6 +1,6 @@
 //! Reads that combine the archive and the history that storage has not compacted.
 
-use super::{Source, Visitor, archive_failure, period_of, spans_of};
+use super::{Source, Visitor, archive_failure, period_of};
 use crate::coverage::Point;
 use bytes::Bytes;
 use pintle_archive::{Record, Scan, ScanEnd, Selection, is_at_limit};
@@ -23,40 +23,58 @@ impl Source<'_> {
     pub(crate) async fn versions(&self, key: &[u8], limit: usize) -> Result<Vec<Record>, Status> {
         let mut versions = Vec::new();
         // Where the versions so far begin.
-        let mut start = None;
+        let mut start: Option<Point> = None;
 
-        if let Some((recent, first)) = &self.recent {
-            versions.extend(recent.value(key, first.revision).await?);
-            let mut keep = |record: Record| {
-                versions.insert(0, record.detached());
-                while is_at_limit(&versions[..versions.len() - 1], limit) {
-                    versions.pop();
-                }
-                ControlFlow::Continue(())
-            };
-            let _ =
-                recent.replay(KeyRange::key(key.to_vec()), first.revision, self.current(), &mut keep).await?;
-            start = Some(*first);
-        }
-
-        let Some(reader) = &self.reader else { return Ok(versions) };
-        for span in spans_of(reader).iter().rev() {
-            if is_at_limit(&versions, limit) {
-                break;
-            }
-
+        while !is_at_limit(&versions, limit) {
             let repeats_oldest = start.is_some_and(|start| existed_at(&versions, start));
             let wanted = limit - versions.len() + usize::from(repeats_oldest);
-            let older = reader.versions(span, key, wanted).await.map_err(archive_failure)?;
+            let last = start.map_or(u64::MAX, |start| start.revision);
+            let Some((first, older)) = self.versions_until(key, last, wanted).await? else { break };
+
             match start {
                 Some(start) => append_older(&mut versions, start, older),
                 None => versions = older,
             }
-            start = Some(period_of(span).first);
+            start = Some(first);
         }
 
         versions.truncate(limit);
         Ok(versions)
+    }
+
+    /// The versions up to a revision from one piece or from storage, and the point from which they are complete.
+    async fn versions_until(
+        &self,
+        key: &[u8],
+        last: u64,
+        limit: usize,
+    ) -> Result<Option<(Point, Vec<Record>)>, Status> {
+        let piece = self.pieces.iter().rfind(|piece| piece.after < last);
+        if let Some((recent, oldest)) = &self.recent {
+            let revision = oldest.revision.max(piece.map_or(0, |piece| piece.last));
+            if revision < last {
+                let first = Point { revision, time: recent.marks.times_of(revision).1 };
+                return Ok(Some((
+                    first,
+                    recent.versions(key, revision, last.min(self.current()), limit).await?,
+                )));
+            }
+        }
+
+        let Some(piece) = piece else { return Ok(None) };
+        let versions =
+            piece.reader.versions(piece.span(), key, piece.after..=last.min(piece.last), limit).await;
+        let versions = versions.map_err(archive_failure)?;
+
+        // The search has gone back beyond the piece: to the version at its start, or else through the whole span.
+        let mut first = period_of(piece.span()).first;
+        if let Some(oldest) = versions.last()
+            && first.revision < oldest.revision
+            && oldest.revision <= piece.after
+        {
+            first = Point { revision: oldest.revision, time: oldest.time };
+        }
+        Ok(Some((first, versions)))
     }
 
     /// Passes the selected changes after a known revision to `visit`, oldest first. `last` is in the same period.
@@ -70,24 +88,40 @@ impl Source<'_> {
         let deadline = Instant::now() + PAGE_TIME;
         let mut reached = after;
 
-        while reached < last
-            && let Some((reader, span)) =
-                self.span_with(reached).filter(|(_, span)| reached < span.last.revision)
-        {
-            let pauses = |_| Instant::now() > deadline;
-            let scan = Scan { selection, after: reached, last, read_ahead: READ_AHEAD, pauses: &pauses };
-            match reader.changes(span, scan, &mut *visit).await.map_err(archive_failure)? {
-                ScanEnd::Complete => reached = span.last.revision,
-                ended => return Ok(ended),
-            }
-        }
+        while reached < last {
+            let (end, ended) = if let Some(piece) = self.piece_after(reached) {
+                let end = last.min(piece.last);
+                let pauses = |_| Instant::now() > deadline;
+                let scan =
+                    Scan { selection, after: reached, last: end, read_ahead: READ_AHEAD, pauses: &pauses };
+                (end, piece.reader.changes(piece.span(), scan, &mut *visit).await.map_err(archive_failure)?)
+            } else {
+                let starts = self.pieces.iter().map(|piece| piece.after);
+                let end = starts.filter(|start| *start > reached).fold(last, u64::min);
+                (end, self.stored_changes(selection, reached, end, &mut *visit).await?)
+            };
 
+            if ended != ScanEnd::Complete {
+                return Ok(ended);
+            }
+            reached = end;
+        }
+        Ok(ScanEnd::Complete)
+    }
+
+    async fn stored_changes(
+        &self,
+        selection: Selection<'_>,
+        after: u64,
+        last: u64,
+        visit: Visitor<'_>,
+    ) -> Result<ScanEnd, Status> {
         let Some((recent, _)) = &self.recent else { return Ok(ScanEnd::Complete) };
         let mut visit_selected = |record: Record| {
             if selection.contains(&record.key) { visit(record) } else { ControlFlow::Continue(()) }
         };
         let range = KeyRange::prefix(self.storage_prefix.to_owned());
-        let flow = recent.replay(range, reached, last, &mut visit_selected).await?;
+        let flow = recent.replay(range, after, last, &mut visit_selected).await?;
         Ok(if flow.is_break() { ScanEnd::Stopped } else { ScanEnd::Complete })
     }
 

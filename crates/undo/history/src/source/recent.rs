@@ -5,7 +5,7 @@ use crate::authors::AuthorLog;
 use crate::marks::Marks;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
-use pintle_archive::{Record, Timestamp};
+use pintle_archive::{Record, Timestamp, is_at_limit};
 use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::Status;
 use pintle_resources::storage_status;
@@ -24,14 +24,16 @@ use tokio::time::timeout;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// Keys in one response of storage.
 const KEYS_AT_ONCE: u64 = 64;
-/// A key for the requests that only ask whether a revision is compacted.
-const ANY_KEY: &str = "/";
+/// The first revision.
+const EMPTY_STORE: u64 = 1;
 
 /// One storage cluster, and what an API server knows of its last revisions.
 #[expect(missing_debug_implementations, reason = "it has a client of storage")]
 pub struct Recent<'a> {
     /// Without the layer of encryption, so that only what is shown gets decrypted.
     pub storage: Arc<dyn Storage>,
+    /// A key that the server may read, also as a tenant, to ask whether a revision is compacted. It need not exist.
+    pub own_key: &'a str,
     /// Times of its revisions.
     pub marks: &'a Marks,
     /// Users of its writes.
@@ -78,6 +80,26 @@ impl Recent<'_> {
         Ok(ControlFlow::Continue(()))
     }
 
+    /// The last versions and deletions of a key, newest first. The oldest may be its version at `first`.
+    pub(super) async fn versions(
+        &self,
+        key: &[u8],
+        first: u64,
+        last: u64,
+        limit: usize,
+    ) -> Result<Vec<Record>, Status> {
+        let mut versions = Vec::from_iter(self.value(key, first).await?);
+        let mut keep = |record: Record| {
+            versions.insert(0, record.detached());
+            while is_at_limit(&versions[..versions.len() - 1], limit) {
+                versions.pop();
+            }
+            ControlFlow::Continue(())
+        };
+        let _ = self.replay(KeyRange::key(key.to_vec()), first, last, &mut keep).await?;
+        Ok(versions)
+    }
+
     /// The version of a key at a revision.
     pub(super) async fn value(&self, key: &[u8], revision: u64) -> Result<Option<Record>, Status> {
         let request = RangeRequest::new(KeyRange::key(key.to_vec())).at(Revision::new(revision));
@@ -122,7 +144,7 @@ impl Recent<'_> {
     }
 
     pub(super) async fn is_compacted(&self, revision: u64) -> Result<bool, Status> {
-        let request = RangeRequest::new(KeyRange::key(ANY_KEY)).at(Revision::new(revision));
+        let request = RangeRequest::new(KeyRange::key(self.own_key.to_owned())).at(Revision::new(revision));
         match self.storage.range(request).await {
             Ok(_) => Ok(false),
             Err(Error::Compacted { .. }) => Ok(true),
@@ -130,14 +152,14 @@ impl Recent<'_> {
         }
     }
 
-    /// `wanted`, or the revision up to which storage is compacted if that is later.
-    pub(super) async fn oldest_revision(&self, wanted: u64) -> Result<u64, Status> {
-        if !self.is_compacted(wanted).await? {
-            return Ok(wanted);
+    /// The revision up to which storage is compacted.
+    pub(super) async fn oldest_revision(&self) -> Result<u64, Status> {
+        if !self.is_compacted(EMPTY_STORE).await? {
+            return Ok(EMPTY_STORE);
         }
 
         // Only the error of a watch has the exact revision.
-        match self.watch_until_error(wanted).await {
+        match self.watch_until_error(EMPTY_STORE).await {
             Err(Error::Compacted { revision }) => Ok(revision.get()),
             Err(error) => Err(storage_failure(error)),
             Ok(()) => Err(storage_failure(Error::LeaderLost)),
@@ -145,7 +167,7 @@ impl Recent<'_> {
     }
 
     async fn watch_until_error(&self, from: u64) -> pintle_storage::Result<()> {
-        let request = WatchRequest::new(KeyRange::key(ANY_KEY)).from(Revision::new(from));
+        let request = WatchRequest::new(KeyRange::key(self.own_key.to_owned())).from(Revision::new(from));
         let mut watch = self.storage.watch(request).await?;
         while watch.try_next().await?.is_some() {}
         Ok(())

@@ -2,7 +2,7 @@
 
 use super::MetricType::{Counter, Gauge, Histogram};
 use super::Stability::{Alpha, Beta, Stable};
-use super::{Descriptor, new};
+use super::{Descriptor, new, ours};
 
 const LIST_SECONDS: &[f64] = &[
     0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0,
@@ -66,4 +66,9 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "Revision up to which the watch cache has all changes of a resource.",
     )
     .with_labels(&["group", "resource"]),
+    ours(
+        "pintle_history_oldest_timestamp_seconds",
+        Gauge,
+        "Unix time to which history and undo reach back. It is measured once a minute.",
+    ),
 ];

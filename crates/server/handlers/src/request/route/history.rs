@@ -3,9 +3,9 @@
 
 use crate::request::receive::{reserve_for_object, reserve_for_values};
 use crate::server::Server;
-use pintle_archive::Reader;
 use pintle_auth::{Attributes, Authorized, Decision};
-use pintle_history::{Action, Host, NoArchive, Objects, Recent, Source, storage_failure};
+use pintle_context::Query;
+use pintle_history::{Action, Host, Objects, Source, is_archive_failure, storage_failure};
 use pintle_identity::User;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Value};
@@ -14,11 +14,8 @@ use pintle_schema::form;
 use pintle_storage::{ClusterIndex, KeyRange, RangeRequest};
 use pintle_transport::{Response, response};
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::timeout;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Time for the bucket to return the newest segment.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 const NAMESPACES: &str = "namespaces";
 
 /// This server, as one request sees it.
@@ -26,6 +23,10 @@ struct ServerHost<'a> {
     server: &'a Server,
     head: &'a http::request::Parts,
     user: &'a User,
+    /// The position of the archive that this attempt does not read.
+    left_out: Option<usize>,
+    /// The number of archives that it has opened.
+    archives: AtomicUsize,
 }
 
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
@@ -39,11 +40,19 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let head = Arc::clone(&received.head);
     let query = received.query.clone();
-    let host = ServerHost { server: &server, head: &head, user: &user };
-    let objects = Objects::new(&server.config.storage_prefix, &server.storage.encryption, &server.served());
+    let mut host =
+        ServerHost { server: &server, head: &head, user: &user, left_out: None, archives: 0.into() };
+    let mut outcome = host.report(&query).await;
 
-    let body = pintle_history::report(&host, objects, &query).await?;
-    Ok(response::bytes(200, "application/json", body))
+    // A damaged file of one member must not hide the copies of the others.
+    let archives = *host.archives.get_mut();
+    for position in 0..archives {
+        if archives > 1 && outcome.as_ref().is_err_and(is_archive_failure) {
+            host.left_out = Some(position);
+            outcome = host.report(&query).await;
+        }
+    }
+    Ok(response::bytes(200, "application/json", outcome?))
 }
 
 #[async_trait::async_trait]
@@ -57,19 +66,9 @@ impl Host for ServerHost<'_> {
     }
 
     async fn open(&self, cluster: ClusterIndex) -> Result<Source<'_>, Status> {
-        let storage = &self.server.storage;
-        let recent = Recent {
-            storage: storage
-                .encryption
-                .unwrapped(cluster)
-                .unwrap_or_else(|| Arc::clone(storage.clusters.get(cluster))),
-            marks: storage.history.marks(cluster),
-            authors: storage.history.authors(cluster),
-        };
-
-        let archive =
-            timeout(OPEN_TIMEOUT, self.read_archive(cluster)).await.unwrap_or(Err(NoArchive::TimedOut));
-        Source::of_server(&self.server.config.storage_prefix, cluster, recent, archive).await
+        let source = self.server.open_history(cluster, self.left_out).await?;
+        self.archives.store(source.archive_count(), Ordering::Relaxed);
+        Ok(source)
     }
 
     async fn first_allowed(&self, action: Action<'_>, cluster: ClusterIndex) -> Result<Option<u64>, Status> {
@@ -118,14 +117,11 @@ impl Host for ServerHost<'_> {
 }
 
 impl ServerHost<'_> {
-    async fn read_archive(&self, cluster: ClusterIndex) -> Result<Reader, NoArchive> {
-        let config = self.server.config.archive.as_ref().ok_or(NoArchive::NotConfigured)?;
-        if cluster != ClusterIndex::MAIN {
-            return Err(NoArchive::OtherCluster);
-        }
-
-        let archive = self.server.storage.history.open_archive(config).await?;
-        Ok(archive.quick_reader().await?)
+    async fn report(&self, query: &Query) -> Result<Vec<u8>, Status> {
+        let server = self.server;
+        let objects =
+            Objects::new(&server.config.storage_prefix, &server.storage.encryption, &server.served());
+        pintle_history::report(self, objects, query).await
     }
 
     async fn is_allowed(&self, action: &Attributes<'_>) -> bool {

@@ -1,15 +1,21 @@
-//! What the requests to `/debug/history` share: their number, and the times and users of recent revisions.
+//! What the requests to `/debug/history` share: their number, the archives, and the times and users of recent revisions.
 
-use pintle_archive::{Archive, Keys};
+use crate::server::Server;
+use pintle_archive::{Archive, Keys, Reader};
 use pintle_config::ArchiveConfig;
-use pintle_history::{AuthorLog, Marks};
-use pintle_storage::{ClusterIndex, StorageClusters};
+use pintle_history::{AuthorLog, Marks, NoArchive, Recent, Source, storage_failure};
+use pintle_meta::Status;
+use pintle_storage::{ClusterIndex, Storage, StorageClusters};
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
 /// Most requests at once. So a bucket that hangs blocks no more seats of flow control than these.
 const REQUESTS_MAX: usize = 4;
+/// Time for an archive to return its newest segment.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// State of the requests for history.
 pub struct History {
@@ -29,12 +35,8 @@ impl History {
         }
     }
 
-    /// Reads the keys of an archive, and opens it without a request. Each request for history does that again, so
-    /// a new key needs no restart.
-    ///
-    /// # Errors
-    /// If the keys, the URL or the credentials can't be used.
-    pub async fn open_archive(&self, config: &ArchiveConfig) -> pintle_archive::Result<Archive> {
+    /// Each request for history reads the keys again, so a new key needs no restart.
+    async fn read_archive(&self, config: &ArchiveConfig) -> pintle_archive::Result<Reader> {
         let permit = Arc::clone(&self.openers).acquire_owned().await.expect("the semaphore is never closed");
         let config = config.clone();
 
@@ -42,7 +44,8 @@ impl History {
             let _permit = permit;
             Archive::open(&config.url, Keys::read(&config.key_file)?)
         };
-        tokio::task::spawn_blocking(open).await.map_err(io::Error::other)?
+        let archive = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
+        archive.quick_reader().await
     }
 
     /// Times of the recent revisions of a cluster.
@@ -54,4 +57,60 @@ impl History {
     pub fn authors(&self, cluster: ClusterIndex) -> &AuthorLog {
         &self.clusters[cluster.get()].1
     }
+}
+
+impl Server {
+    /// The history of a storage cluster: that of `--archive-url`, that of its members, and its uncompacted revisions.
+    /// `left_out` is the position of an archive that is not to be read, among those that can be opened.
+    ///
+    /// # Errors
+    /// Those of storage. An archive that can't be read only shortens the history, and the source says so.
+    pub async fn open_history(
+        &self,
+        cluster: ClusterIndex,
+        left_out: Option<usize>,
+    ) -> Result<Source<'_>, Status> {
+        let history = &self.storage.history;
+        let unwrapped = self.storage.encryption.unwrapped(cluster);
+        let storage = unwrapped.unwrap_or_else(|| Arc::clone(self.storage.clusters.get(cluster)));
+
+        let mut archives = Vec::new();
+        if cluster == ClusterIndex::MAIN
+            && let Some(config) = &self.config.archive
+        {
+            archives.push(match timeout(OPEN_TIMEOUT, history.read_archive(config)).await {
+                Ok(read) => read.map_err(NoArchive::from),
+                Err(_) => Err(NoArchive::TimedOut),
+            });
+        }
+        archives.extend(archives_of_members(&storage).await);
+
+        if let Some(position) = left_out
+            && let Some(archive) = archives.iter_mut().filter(|archive| archive.is_ok()).nth(position)
+        {
+            let name = match archive.as_ref().ok().and_then(Reader::member) {
+                Some(member) => format!("the history of member {member}"),
+                None => "the archive".to_owned(),
+            };
+            *archive = Err(NoArchive::LeftOut(name));
+        }
+
+        let recent = Recent {
+            storage,
+            own_key: &self.config.storage_prefix,
+            marks: history.marks(cluster),
+            authors: history.authors(cluster),
+        };
+        Source::of_server(&self.config.storage_prefix, cluster, recent, archives).await
+    }
+}
+
+async fn archives_of_members(storage: &Arc<dyn Storage>) -> Vec<Result<Reader, NoArchive>> {
+    let problem = match timeout(OPEN_TIMEOUT, Reader::of_members(storage)).await {
+        Ok(Ok(readers)) => return readers.into_iter().map(|read| read.map_err(NoArchive::from)).collect(),
+        Ok(Err(error)) if error.is_denied() => NoArchive::Denied,
+        Ok(Err(error)) => NoArchive::Failed(storage_failure(error)),
+        Err(_) => NoArchive::TimedOut,
+    };
+    vec![Err(problem)]
 }

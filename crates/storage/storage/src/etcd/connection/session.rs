@@ -12,6 +12,7 @@ use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
+use pintle_wire::pintle::history::history_client::HistoryClient;
 use pintle_wire::pintle::scan::scan_client::ScanClient;
 use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
 use std::sync::Arc;
@@ -51,6 +52,7 @@ pub(in crate::etcd) struct Session {
     pub(in crate::etcd) scan: ScanClient<Transport>,
     pub(in crate::etcd) auth: AuthClient<Transport>,
     pub(in crate::etcd) tenants: TenantsClient<Transport>,
+    pub(in crate::etcd) history: HistoryClient<Transport>,
     pub(in crate::etcd) calls: Arc<CallStream>,
     /// Whether the member's progress notifications are reliable.
     pub(in crate::etcd) progress: bool,
@@ -82,6 +84,7 @@ impl Session {
             auth: AuthClient::with_origin(transport.clone(), origin.clone()),
             tenants: TenantsClient::with_origin(transport.clone(), origin.clone())
                 .max_decoding_message_size(size_max),
+            history: HistoryClient::with_origin(transport.clone(), origin.clone()),
             calls: Arc::default(),
             progress,
             lag: LagStatus::none(),
