@@ -78,6 +78,9 @@ storage:
   # State of the cluster for members with an empty volume: new or existing. Default: new at the installation, existing at
   # each upgrade. Set it to `existing` after the first installation if your tool renders the chart with `helm template`.
   initialClusterState: ""
+  # How far back undo reaches, such as 24h; 0s keeps no history. Deleted Secrets stay on the volumes for that long.
+  # Default: 24h at the installation and with `helm template`. An upgrade keeps what the release has.
+  historyRetention: ""
   volume:
     # Enough for 1.5 GiB of data and history on disk (docs/operations/storage.md#disk-space). An upgrade can't change it.
     size: 10Gi
@@ -294,6 +297,10 @@ archive:
   keySecretName: ""
   # Secret that you have created, with the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
   credentialsSecretName: ""
+  # ConfigMap with the CA of a private S3 server under the key ca.crt, for the archivers and the API servers.
+  caConfigMap: ""
+  # ServiceAccount that you have created for the archivers, if your cloud gives credentials to its Pods.
+  serviceAccountName: ""
   # Whether the API servers read the archive, for `pintle history` and `pintle undelete`.
   history: true
   # Their credentials in place of credentialsSecretName. They only list and get.

@@ -13,6 +13,7 @@
 mod cluster;
 mod files;
 mod host;
+mod old_deletion;
 mod progress;
 mod scenarios;
 mod workload;

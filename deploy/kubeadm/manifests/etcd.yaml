@@ -33,6 +33,9 @@ spec:
     - --snapshot-count=10000
     - --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --watch-progress-notify-interval=5s
+    env:
+    # How far back undo reaches. Deleted Secrets stay on the disk for that long. etcd ignores the variable, but would reject a flag.
+    - {name: ETCD_HISTORY_RETENTION, value: 24h}
     # kubeadm reads the version of etcd from the tag.
     image: pintle:3.6.5-0_pintle.0.4.0
     imagePullPolicy: IfNotPresent

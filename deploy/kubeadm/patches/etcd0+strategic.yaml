@@ -2,6 +2,8 @@
 spec:
   containers:
   - name: etcd
+    env:
+    - {name: ETCD_HISTORY_RETENTION, value: 24h}
     # kubeadm reads the version of etcd from the tag.
     image: pintle:3.6.5-0_pintle.0.4.0
     securityContext:

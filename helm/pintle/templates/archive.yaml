@@ -22,6 +22,9 @@ spec:
     spec:
       {{- include "pintle.pod" $pod | nindent 6 }}
       {{- include "pintle.spread" $pod | nindent 6 }}
+      {{- with $archive.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       containers:
         - name: archive
           image: {{ include "pintle.image" $pod }}
@@ -41,14 +44,24 @@ spec:
               value: {{ $archive.url | required "archive.url: name a bucket, such as s3://backups/prod" | quote }}
             - name: PINTLE_ARCHIVE_KEY_FILE
               value: /etc/pintle/archive/archive.key
+            {{- if $archive.caConfigMap }}
+            - {name: AWS_CA_BUNDLE, value: /etc/pintle/archive-ca/ca.crt}
+            {{- end }}
             {{- include "pintle.ctl.env" (list (include "pintle.storage.endpoints" .) "/etc/pintle/tls/storage-client") | nindent 12 }}
           volumeMounts:
             {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
+            {{- if $archive.caConfigMap }}
+            - {name: archive-ca, mountPath: /etc/pintle/archive-ca, readOnly: true}
+            {{- end }}
             - name: archive-key
               mountPath: /etc/pintle/archive
               readOnly: true
       volumes:
         {{- include "pintle.certificates.volumes" (list . $certificates) | trim | nindent 8 }}
+        {{- with $archive.caConfigMap }}
+        - name: archive-ca
+          configMap: {name: {{ quote . }} }
+        {{- end }}
         - name: archive-key
           secret:
             secretName: {{ $archive.keySecretName | required "archive.keySecretName: create a Secret with the key archive.key, and name it here" | quote }}

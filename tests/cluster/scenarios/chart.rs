@@ -3,6 +3,7 @@
 
 use crate::cluster::Cluster;
 use crate::host::Host;
+use crate::old_deletion::OldDeletion;
 use crate::progress::step;
 use pintle_tests::manual;
 
@@ -24,12 +25,26 @@ pub(super) async fn run(cluster: &Cluster) {
     let release = Release::install(cluster, CHART).await;
     release.write("saved").await;
 
+    // The deletion of a namespace needs controllers. The upgrade must keep the history on.
+    release.run("upgrade --set apiserver.extraArgs.controllers=true").await;
+    release.wait_until_ready().await;
+    release.run("sed 's,server: .*,server: https://10.0.0.1:30443,' cluster/admin.conf >inner.conf").await;
+    let ctl = "kubectl exec --namespace pintle pintle-storage-0 -- pintle ctl";
+    let deletion = OldDeletion::cause(&cluster.gateway, "inner.conf", ctl).await;
+
+    step("Emptying the volume of a member");
+    cluster.nodes[2].run("pkill --signal STOP --full '^pintle storage'; rm -r /var/volume/data").await;
+    cluster.nodes[2].run("pkill --signal KILL --full '^pintle storage'").await;
+    cluster.nodes[2].until("test -e /var/volume/data/history/segments").await;
+    release.wait_until_ready().await;
+
     step("Restarting all Pods of the release");
     release.run("k rollout restart statefulset/pintle-storage deployment/pintle-apiserver").await;
     release.wait_until_ready().await;
     assert_eq!(release.read().await, "saved");
 
     let backup = release.back_up().await;
+    deletion.undo().await;
     release.write("lost").await;
     release.restore(&backup).await;
     assert_eq!(release.read().await, "saved");

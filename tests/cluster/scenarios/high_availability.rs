@@ -2,10 +2,13 @@
 
 use crate::cluster::{CTL_VARIABLES, Cluster, kubectl_at};
 use crate::host::Host;
+use crate::old_deletion::OldDeletion;
 use crate::progress::step;
 use crate::workload::Workload;
 
 pub(super) async fn run(cluster: &Cluster) {
+    let ctl = format!("{CTL_VARIABLES}\npintle ctl");
+    let deletion = OldDeletion::cause(&cluster.nodes[0], "/etc/kubernetes/admin.conf", &ctl).await;
     replace_last_node(cluster).await;
     let workload = Workload::deploy(cluster).await;
 
@@ -16,6 +19,7 @@ pub(super) async fn run(cluster: &Cluster) {
     cluster.kill_both_tiers().await;
     all_servers_have_message(cluster, "partition").await;
     workload.assert_survived("crash").await;
+    deletion.undo().await;
 }
 
 /// kubeadm itself removes the member, and adds it again as a learner.

@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, IGNORED_CHECKS, has_version};
 use crate::host::Host;
+use crate::old_deletion::OldDeletion;
 use crate::progress::step;
 use crate::workload::Workload;
 use pintle_meta::KubernetesVersion;
@@ -11,6 +12,9 @@ const PAGE: &str = "install/first-cluster.md";
 
 /// The reader keeps one shell, but each script here has its own.
 const KUBECONFIG: &str = "export KUBECONFIG=/etc/kubernetes/admin.conf";
+
+const CTL: &str = "pintle ctl --endpoints https://127.0.0.1:2379 --cacert /etc/pintle/pki/etcd/ca.crt \
+    --cert /etc/pintle/pki/apiserver-etcd-client.crt --key /etc/pintle/pki/apiserver-etcd-client.key";
 
 /// Adds the settings without which a kubelet or kube-proxy would fail here, or change the machine.
 const ADD_NODE_SETTINGS: &str =
@@ -29,6 +33,10 @@ pub(super) async fn run(cluster: &Cluster) {
     prepare_node(second, "10.244.1.0/24").await;
     add_node(first, second).await;
     pods_reach_each_other(cluster).await;
+
+    let deletion = OldDeletion::cause(first, "/etc/kubernetes/admin.conf", CTL).await;
+    first.run("systemctl restart pintle-storage pintle-apiserver").await;
+    deletion.undo().await;
 }
 
 async fn prepare_node(node: &Host, subnet: &str) {

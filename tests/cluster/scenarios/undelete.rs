@@ -1,5 +1,4 @@
-//! The commands of docs/operations/history.md, with the stock controllers. The API server has no archive, so history
-//! comes from storage.
+//! The commands of docs/operations/history.md, with the stock controllers.
 
 use crate::cluster::Cluster;
 use crate::progress::step;

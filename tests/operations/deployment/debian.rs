@@ -99,6 +99,7 @@ async fn package_is_installed_disabled_and_removal_keeps_data() {
     assert!(!root.join("etc/systemd/system/multi-user.target.wants").exists(), "a unit is enabled");
 
     let settings = root.join("etc/pintle/storage.env");
+    upgrade_does_not_turn_history_on(&root, &package).await;
     let data = root.join("var/lib/pintle/storage");
     fs::write(&settings, "ETCD_NAME=changed\n").unwrap();
     fs::create_dir_all(&data).unwrap();
@@ -137,4 +138,23 @@ async fn front_proxy_is_added_once(root: &Path, package: &Path) {
     let warnings = dpkg(root, &install).await;
     assert!(warnings.contains("front-proxy-ca.crt is missing"), "{warnings}");
     assert!(fs::read(pki.join("front-proxy-client.key")).unwrap() == key, "the key was replaced");
+}
+
+async fn upgrade_does_not_turn_history_on(root: &Path, package: &Path) {
+    let install = ["--install", package.to_str().unwrap()];
+    let is_on = || {
+        fs::read_to_string(root.join("etc/pintle/storage.env"))
+            .unwrap()
+            .contains("\nETCD_HISTORY_RETENTION=24h")
+    };
+    dpkg(root, &install).await;
+    assert!(is_on());
+
+    let status = root.join("var/lib/dpkg/status");
+    let earlier = fs::read_to_string(&status)
+        .unwrap()
+        .replace(concat!("Version: ", env!("CARGO_PKG_VERSION")), "Version: 0.3.0");
+    fs::write(&status, earlier).unwrap();
+    dpkg(root, &install).await;
+    assert!(!is_on());
 }

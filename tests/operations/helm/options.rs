@@ -224,3 +224,55 @@ async fn names_stay_strings_and_maps_may_be_null() {
     let claims = storage.items_at(&["spec", "volumeClaimTemplates"]);
     assert_eq!(claims[0].text_at(&["spec", "storageClassName"]), "2");
 }
+
+fn variable<'a>(container: &'a Value, name: &str) -> Option<&'a str> {
+    let found = container.items_at(&["env"]).iter().find(|variable| variable.text_at(&["name"]) == name)?;
+    Some(found.text_at(&["value"]))
+}
+
+#[tokio::test]
+async fn only_a_new_release_keeps_history_unasked() {
+    if !cli::is_installed().await {
+        return;
+    }
+
+    for (flags, retention) in [
+        (&[][..], Some("24h")),
+        (&["--set=storage.historyRetention=0s"], Some("0s")),
+        (&["--is-upgrade"], None),
+        (&["--is-upgrade", "--set=storage.historyRetention=2h"], Some("2h")),
+    ] {
+        let objects = template(flags).await;
+        assert_eq!(variable(container(&objects, STORAGE), "ETCD_HISTORY_RETENTION"), retention, "{flags:?}");
+    }
+}
+
+#[tokio::test]
+async fn archive_has_a_private_ca_and_a_service_account() {
+    if !cli::is_installed().await {
+        return;
+    }
+    let archiver = ("Deployment", "pintle-archive");
+    let objects = template(&[
+        "--set=archive.enabled=true,archive.url=s3://a/b,archive.keySecretName=key",
+        "--set=archive.caConfigMap=private,archive.serviceAccountName=writer",
+    ])
+    .await;
+
+    for owner in [archiver, APISERVER] {
+        let pod = &template_of(find(&objects, owner.0, owner.1)).unwrap()["spec"];
+        let volume = pod
+            .items_at(&["volumes"])
+            .iter()
+            .find(|volume| volume.text_at(&["configMap", "name"]) == "private");
+        let container = container(&objects, owner);
+        let mount = container
+            .items_at(&["volumeMounts"])
+            .iter()
+            .find(|mount| mount["name"] == volume.unwrap()["name"]);
+
+        let file = format!("{}/ca.crt", mount.unwrap().text_at(&["mountPath"]));
+        assert_eq!(variable(container, "AWS_CA_BUNDLE"), Some(file.as_str()));
+        assert_eq!(pod.text_at(&["serviceAccountName"]) == "writer", owner == archiver);
+    }
+}

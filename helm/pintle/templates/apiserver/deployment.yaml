@@ -129,6 +129,9 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            {{- if and $readsArchive $archive.caConfigMap }}
+            - {name: AWS_CA_BUNDLE, value: /etc/pintle/archive-ca/ca.crt}
+            {{- end }}
             {{- include "pintle.extra" $apiserver.extraEnv | nindent 12 }}
           ports:
             - name: https
@@ -169,6 +172,9 @@ spec:
               readOnly: true
             {{- end }}
             {{- if $readsArchive }}
+            {{- if $archive.caConfigMap }}
+            - {name: archive-ca, mountPath: /etc/pintle/archive-ca, readOnly: true}
+            {{- end }}
             - name: archive-key
               mountPath: /etc/pintle/archive
               readOnly: true
@@ -196,6 +202,10 @@ spec:
             name: {{ quote . }}
         {{- end }}
         {{- if $readsArchive }}
+        {{- with $archive.caConfigMap }}
+        - name: archive-ca
+          configMap: {name: {{ quote . }}, optional: true }
+        {{- end }}
         - name: archive-key
           secret:
             secretName: {{ quote $archive.keySecretName }}

@@ -88,6 +88,21 @@ values, of a component, and of a Secret. Unless a comment names other arguments,
 {{- end }}
 {{- end }}
 
+{{/* Retention of the members' history; empty for none. An upgrade keeps what the release has, so it never begins to keep
+deleted Secrets. The second cluster has only Events and Leases. */}}
+{{- define "pintle.storage.history" -}}
+{{- $root := first . }}
+{{- $chosen := (get $root.Values (last .)).historyRetention }}
+{{- if $chosen }}
+{{- $chosen }}
+{{- else if $root.Release.IsUpgrade }}
+{{- $installed := lookup "apps/v1" "StatefulSet" $root.Release.Namespace (include "pintle.storage.name" .) }}
+{{- dig "metadata" "annotations" "pintle.dev/history-retention" "" $installed }}
+{{- else if eq (last .) "storage" }}
+{{- "24h" }}
+{{- end }}
+{{- end }}
+
 {{/* Flags that say which data a member has, as a map. A restore makes a new main cluster, which needs a new token, and
 leaves the old data in its directory. */}}
 {{- define "pintle.storage.identity" -}}

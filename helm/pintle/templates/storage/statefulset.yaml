@@ -3,6 +3,7 @@
 {{- $values := include "pintle.storage.values" $cluster | fromYaml }}
 {{- $isStopped := and (eq $component "storage") (include "pintle.isRestoring" $) }}
 {{- $host := include "pintle.storage.host" $cluster }}
+{{- $history := include "pintle.storage.history" $cluster }}
 {{- $tls := printf "/etc/pintle/tls/%s" $component }}
 {{- $certificates := dict $component (list "tls.crt" "tls.key" "ca.crt") }}
 {{- $any := include "pintle.usesIPv6" $ | empty | ternary "0.0.0.0" "[::]" }}
@@ -36,6 +37,10 @@ metadata:
   name: {{ include "pintle.storage.name" $cluster }}
   labels:
     {{- include "pintle.labels" $cluster | nindent 4 }}
+  {{- with $history }}
+  annotations:
+    pintle.dev/history-retention: {{ quote . }}
+  {{- end }}
 spec:
   serviceName: {{ include "pintle.storage.name" $cluster }}
   replicas: {{ if $isStopped }}0{{ else }}{{ $values.replicas }}{{ end }}
@@ -68,6 +73,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            {{- with $history }}
+            # The image of an earlier release ignores the variable, but would reject a flag.
+            - name: ETCD_HISTORY_RETENTION
+              value: {{ quote . }}
+            {{- end }}
             # For `kubectl exec POD -- pintle ctl member list`.
             {{- include "pintle.ctl.env" (list "https://127.0.0.1:2379" $tls) | nindent 12 }}
             {{- include "pintle.extra" $values.extraEnv | nindent 12 }}
