@@ -153,6 +153,27 @@ async fn time_comes_from_an_archive_that_saw_the_change_happen() {
 }
 
 #[tokio::test]
+async fn state_at_a_time_that_no_archive_saw_has_a_warning() {
+    let directory = Directory::new();
+    let flags = [&directory.flag("--embedded-storage", "data"), "--embedded-storage-history-retention=24h"];
+    let archive = archive_in(&directory.path().join("data"));
+    let mut api = Cluster::start_with(&flags).await;
+    archive.until(write(&mut api, 1).await.unsigned_abs()).await;
+    api.server.stop().await;
+
+    let mut api = Cluster::start_with(&flags[..1]).await;
+    let unseen = write(&mut api, 2).await;
+    // A time counts as exact within five seconds.
+    tokio::time::sleep(std::time::Duration::from_secs(6)).await;
+    let path = format!("{OF_OBJECT}&view=object&at={}", jiff::Timestamp::now().as_millisecond());
+    api.server.stop().await;
+
+    let mut api = Cluster::start_with(&flags).await;
+    archive.until(unseen.unsigned_abs()).await;
+    api.send("GET", &path, "").await.assert_contains(200, "may be missing");
+}
+
+#[tokio::test]
 async fn embedded_storage_keeps_history_and_reports_its_reach() {
     let directory = Directory::new();
     let flags = [&directory.flag("--embedded-storage", "data"), "--embedded-storage-history-retention=24h"];

@@ -123,18 +123,36 @@ async fn owner_of_an_object_that_stays_is_not_deleted() {
 async fn only_what_controllers_have_made_goes_with_a_new_object() {
     let dev = &mut start_dev().await;
     let since = revision_of(&dev.ok("POST", CONFIG_MAPS, &config_map("older")).await);
-    for manager in ["operator", "kubectl-create"] {
+    let account = "system:serviceaccount:default:operator";
+    for (manager, user) in [("operator", account), ("kubectl-create", account), ("dashboard", "alice")] {
         send_as(dev, "ci", "POST", CONFIG_MAPS, &config_map(manager)).await;
         let owner = dev.ok("GET", &format!("{CONFIG_MAPS}/{manager}"), "").await;
         let mut dependent = config_map(&format!("by-{manager}"));
         dependent["metadata"]["ownerReferences"] = json!([
             {"apiVersion": "v1", "kind": "ConfigMap", "name": manager, "uid": owner.uid(), "controller": true}
         ]);
-        dev.ok("POST", &format!("{CONFIG_MAPS}?fieldManager={manager}"), &dependent).await;
+        send_as(dev, user, "POST", &format!("{CONFIG_MAPS}?fieldManager={manager}"), &dependent).await;
     }
 
     let plan = run(dev, &format!("revert --user ci --since {since} --delete-created")).await;
     assert_has(&plan, &["delete ConfigMap default/operator", "default/by-kubectl-create would go with it"]);
+    assert_has(&plan, &["keep ConfigMap default/dashboard"]);
+}
+
+#[tokio::test]
+async fn release_that_helm_could_not_upgrade_is_no_success() {
+    let dev = &mut start_dev().await;
+    let name = "sh.helm.release.v1.app.v1";
+    let path = format!("{CONFIG_MAPS}/{name}");
+    let record = |status: &str| json!({"metadata": {"name": name, "labels": {"status": status}}});
+    let deployed = revision_of(&dev.ok("POST", CONFIG_MAPS, &record("deployed")).await);
+    let uninstalling = revision_of(&dev.ok("PATCH", &path, &record("uninstalling")).await);
+    dev.ok("PATCH", &path, &record("uninstalled")).await;
+
+    let undelete = format!("undelete namespace/default --at {deployed} --apply");
+    assert_has(&run_with_difference(dev, &undelete).await, &["Helm takes the release for uninstalled"]);
+    let revert = format!("revert namespace/default --since {uninstalling} --apply");
+    assert_has(&run_with_difference(dev, &revert).await, &["its status is uninstalling"]);
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 //! Later versions have lost finalizers, and dependents are deleted by then.
 
 use crate::changes::VERSIONS_MAX;
+use crate::describe::EXACT_WITHIN;
 use crate::objects::{Location, NAMESPACES, not_stored};
 use crate::request::{HistoryRequest, PAGE_BYTES, Room};
 use crate::source::{Ambiguity, Source};
@@ -47,8 +48,8 @@ pub(crate) async fn object(request: &HistoryRequest<'_>) -> Result<DeletedReport
     let source = request.host.open(cluster).await?;
 
     let when = request.when("at")?.unwrap_or(When::Revision(source.current()));
-    let found = at_moment(&source, key.as_bytes(), when).await?;
-    let mut report = DeletedReport::default();
+    let mut report = DeletedReport { reach: Some(source.reach()), ..DeletedReport::default() };
+    let found = at_moment(&source, key.as_bytes(), when, &mut report).await?;
     add_root(request, &source, root, found, first_visible, &mut report).await?;
     Ok(report)
 }
@@ -95,6 +96,7 @@ async fn add_root(
             None => "from before a deletion".to_owned(),
         };
         let mut sentences = vec![format!("history has no version of {} {when}.", root.title())];
+        sentences.append(&mut report.notes);
         sentences.extend(source.coverage.notes(first_visible, u64::MAX));
         if let Some(when @ When::Time(_)) = request.when("at")?
             && source.revision_at(when, Ambiguity::Refuse).await? == 0
@@ -122,11 +124,26 @@ async fn add_root(
     Ok(())
 }
 
-async fn at_moment(source: &Source<'_>, key: &[u8], when: When) -> Result<Found, Status> {
+async fn at_moment(
+    source: &Source<'_>,
+    key: &[u8],
+    when: When,
+    report: &mut DeletedReport,
+) -> Result<Found, Status> {
     let revision = source.revision_at(when, Ambiguity::Refuse).await?;
     let is_in_gap = matches!(when, When::Time(time) if source.coverage.is_gap(time));
     if is_in_gap || source.coverage.last_known(revision) != Some(revision) {
         return Ok(None);
+    }
+
+    if let When::Time(time) = when
+        && source.current_until(revision).await?.is_some_and(|until| time.since(until) > EXACT_WITHIN)
+    {
+        report.is_incomplete = true;
+        report.notes.push(format!(
+            "Changes from before {time} may be missing, because the times of those after revision {revision} are unknown. \
+             Choose a revision with `pintle history`, and pass it as --at revision=N."
+        ));
     }
     Ok(source.value(key, revision).await?.map(|record| (revision, record)))
 }
@@ -142,7 +159,9 @@ async fn choose_version(
 ) -> Result<Found, Status> {
     let mut deleting = match request.when("at")? {
         Some(when) => {
-            let Some((revision, record)) = at_moment(source, key, when).await? else { return Ok(None) };
+            let Some((revision, record)) = at_moment(source, key, when, report).await? else {
+                return Ok(None);
+            };
             if !is_terminating(request, root, &record).await {
                 return Ok(Some((revision, record)));
             }
@@ -164,7 +183,7 @@ async fn choose_version(
             // The last deletion may be another one, in a later gap.
             let until = if request.when("at")?.is_some() { deleting } else { u64::MAX };
             let gaps = source.coverage.notes(revision, until);
-            report.is_incomplete = !gaps.is_empty();
+            report.is_incomplete |= !gaps.is_empty();
             report.notes.extend(gaps);
             return Ok(Some((revision, record)));
         }

@@ -12,7 +12,7 @@ use pintle_reports::history::{ChangeAction, ObjectChange};
 use std::time::Duration;
 
 /// Uncertainty up to which a time counts as exact.
-const EXACT_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const EXACT_WITHIN: Duration = Duration::from_secs(5);
 /// Metadata that changes with every write.
 const BOOKKEEPING: [&str; 3] = ["resourceVersion", "generation", "managedFields"];
 /// Unchanged lines that stay at each end of a longer run of them.

@@ -63,6 +63,11 @@ impl Record {
     }
 }
 
+/// The status of a record, such as `deployed` or `pending-upgrade`.
+pub(super) fn status(record: &Value) -> &str {
+    record.text_at(&["metadata", "labels", "status"])
+}
+
 /// Helm 4 writes its objects as `helm`, and its records as `Helm`.
 pub(super) fn is_among(managers: &[String]) -> bool {
     managers.iter().any(|manager| manager.eq_ignore_ascii_case("helm"))

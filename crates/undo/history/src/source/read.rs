@@ -3,7 +3,7 @@
 use super::{Source, Visitor, archive_failure, period_of};
 use crate::coverage::Point;
 use bytes::Bytes;
-use pintle_archive::{Record, Scan, ScanEnd, Selection, is_at_limit};
+use pintle_archive::{Record, Scan, ScanEnd, Selection, Timestamp, is_at_limit};
 use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::Status;
 use pintle_storage::KeyRange;
@@ -107,6 +107,25 @@ impl Source<'_> {
             reached = end;
         }
         Ok(ScanEnd::Complete)
+    }
+
+    /// A time until which a known revision was certainly the current one. `None` if no known change follows it.
+    pub(crate) async fn current_until(&self, revision: u64) -> Result<Option<Timestamp>, Status> {
+        let next = revision + 1;
+        if self.coverage.last_known(next) != Some(next) || self.coverage.is_first(next) {
+            return Ok(None);
+        }
+        if self.piece_after(revision).is_none() {
+            return Ok(self.recent.as_ref().map(|(recent, _)| recent.marks.times_of(next).0));
+        }
+
+        let mut until = None;
+        let mut visit = |change: Record| {
+            until = Some(change.earliest);
+            ControlFlow::Break(())
+        };
+        self.changes(Selection::All, revision, next, &mut visit).await?;
+        Ok(until)
     }
 
     async fn stored_changes(
@@ -241,7 +260,6 @@ fn append_older(versions: &mut Vec<Record>, start: Point, older: Vec<Record>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_archive::Timestamp;
 
     /// Negative revisions are deletions. The later period begins at 20.
     fn joined(later: &[i64], older: &[i64]) -> Vec<i64> {

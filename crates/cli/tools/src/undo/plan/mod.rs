@@ -12,7 +12,7 @@ mod updates;
 pub(super) use file::PlanFile;
 pub(super) use preconditions::Preconditions;
 
-use super::helm::Record;
+use super::helm::{self, Record};
 use super::rules::{self, Phase};
 use super::step::{Action, Step};
 use super::{REQUESTS_AT_ONCE, StepError, Target, Work, verify, volumes};
@@ -243,6 +243,15 @@ async fn plan_step(
                 step.remarks.push(
                     "it was not deleted, but has changed since; `pintle revert` undoes edits".to_owned(),
                 );
+            }
+
+            let is_uninstalled = |record: &Value| helm::status(record).starts_with("uninstall");
+            if Record::of(&step.former).is_some()
+                && step.live.as_ref().is_some_and(is_uninstalled)
+                && !is_uninstalled(&step.former.object)
+            {
+                step.differences
+                    .push("Helm takes the release for uninstalled; `pintle revert` undoes that".to_owned());
             }
         }
         Action::Create => plan_creation(target, step, restored_volumes).await?,

@@ -81,6 +81,8 @@ impl Releases {
         let record = Record::of(&step.former);
         let is_record = record.is_some();
         let release = record.map(|record| record.release).or_else(|| Release::of_object(&step.former.object));
+        let status = helm::status(&step.former.object);
+        let is_within_run = status == "uninstalling" || status.starts_with("pending-");
 
         match (release.and_then(|release| self.0.get(&release)), &step.action) {
             (Some(Fate::Continued), _) => {
@@ -92,6 +94,9 @@ impl Releases {
                 step.action = Action::Delete;
                 step.remarks.insert(0, "it is Helm's record of the undone revision".to_owned());
             }
+            (_, Action::Create | Action::Update(_)) if is_record && is_within_run => step.differences.push(format!(
+                "its status is {status}, so the next upgrade fails; choose a --since before that run of Helm"
+            )),
             _ => {}
         }
     }

@@ -228,8 +228,9 @@ fn guardians(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>
     for (change, role) in changes.iter().zip(roles) {
         let Some(former) = former_of(change, change.after.as_deref())? else { continue };
         let uid = former.object.uid().to_owned();
-        // An operator makes objects for their controlling owner.
-        let is_of_others = *role == Role::Foreign && former.controller().is_none();
+        // An operator makes objects for their controlling owner, and runs as a ServiceAccount.
+        let is_by_person = change.author.as_ref().is_some_and(|author| !author.user.starts_with("system:"));
+        let is_of_others = *role == Role::Foreign && (is_by_person || former.controller().is_none());
         if change.action == ChangeAction::Created && !is_of_others {
             new.insert(uid.clone());
         }
@@ -252,7 +253,7 @@ fn guardians(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>
 /// Why an object that the undone changes have created must not be deleted.
 fn obstacle_to_deletion(step: &Step, may_hold_data: bool) -> Option<&'static str> {
     if may_hold_data {
-        Some("data or older objects may go with it")
+        Some("data or older objects may go with it, or those of other users")
     } else {
         step.is_changed_by_others.then_some("somebody else has changed it since")
     }

@@ -1,6 +1,13 @@
 // The commands that undo a selection of changes. They name revisions, so they mean the same when they are run later.
 
-/** @typedef {{user: ?string, first: number, last: number}} Run Selected changes of one user, with no other one of that user between. */
+/**
+ * The selected changes that one command undoes. Its users have no other change between its revisions.
+ * @typedef {object} Run
+ * @property {Set<?string>} users `null` stands for an unknown user, whom only --all-users selects.
+ * @property {number} first
+ * @property {number} last
+ * @property {Change[]} skipped The changes since the first one that are not selected.
+ */
 
 /**
  * The words of each command. The newest changes are undone first.
@@ -8,40 +15,42 @@
  */
 function undoCommands(changes, selected, filter) {
   const scope = filter.namespace ? `namespace/${filter.namespace}` : "-A";
-  const runs = selectedRuns(changes, selected, filter).sort((a, b) => b.last - a.last);
 
-  return runs.map(({ user, first, last }) => {
-    const users = user === null ? "--all-users" : `--user=${shellWord(user)}`;
-    return ["pintle revert", shellWord(scope), users, `--since revision=${first - 1}`, `--until revision=${last}`];
+  return selectedRuns(changes, selected, filter).reverse().map(({ users, first, last }) => {
+    const flags = users.has(null) ? ["--all-users"] : [...users].map((user) => `--user=${shellWord(user)}`);
+    return ["pintle revert", shellWord(scope), ...flags, `--since revision=${first - 1}`, `--until revision=${last}`];
   });
 }
 
-/** @type {(changes: Change[], selected: Set<Change>, filter: TimelineFilter) => Run[]} */
+/**
+ * As few runs as possible, because a command keeps each field that was changed after its run.
+ * @type {(changes: Change[], selected: Set<Change>, filter: TimelineFilter) => Run[]}
+ */
 function selectedRuns(changes, selected, filter) {
   /** @type {Run[]} */
   const runs = [];
-  /** @type {Map<?string, Run>} */
-  const open = new Map();
-
   for (const change of changes) {
-    if (selected.has(change)) {
-      // A filter by an impersonator hides other changes of the impersonated user, which must not be undone.
-      const user = filter.user || (change.author?.user ?? null);
-      if (!open.has(user)) {
-        open.set(user, { user, first: change.revision, last: change.revision });
-        runs.push(open.get(user));
-      }
-      open.get(user).last = change.revision;
+    const run = runs.at(-1);
+    if (!selected.has(change)) {
+      run?.skipped.push(change);
       continue;
     }
 
-    for (const user of open.keys()) {
-      if (user === null || isChangeBy(change, user)) {
-        open.delete(user);
-      }
+    // A filter by an impersonator hides other changes of the impersonated user, which must not be undone.
+    const user = filter.user || (change.author?.user ?? null);
+    if (run && !run.skipped.some((skipped) => isUndoneWith(skipped, [...run.users, user]))) {
+      run.users.add(user);
+      run.last = change.revision;
+    } else {
+      runs.push({ users: new Set([user]), first: change.revision, last: change.revision, skipped: [] });
     }
   }
   return runs;
+}
+
+/** @type {(change: Change, users: Array<?string>) => boolean} */
+function isUndoneWith(change, users) {
+  return users.some((user) => (user === null ? !change.isByController : isChangeBy(change, user)));
 }
 
 /**
