@@ -204,7 +204,7 @@ mod tests {
             max_cluster_version: None,
             client_urls: Vec::new(),
             cache_bytes: 4 << 20,
-            history: HistoryLimits { retention: Duration::ZERO, max_bytes: 4 << 30 },
+            history: HistoryLimits { retention: Duration::ZERO, max_bytes: 8 << 30 },
             tls: None,
         };
         assert_eq!(

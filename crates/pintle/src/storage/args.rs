@@ -110,7 +110,7 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = duration)]
     pub(super) history_retention: Duration,
     /// Size at which the oldest history is dropped early, in bytes; 0 means that only the free disk space limits it
-    #[arg(long, value_name = "BYTES", default_value_t = 4 << 30)]
+    #[arg(long, value_name = "BYTES", default_value_t = 8 << 30)]
     pub(super) history_max_bytes: u64,
     /// Size of a segment of the Raft log, which is preallocated, in bytes
     #[arg(long, value_name = "BYTES", default_value_t = ResourceLimits::default().log.segment_bytes,
