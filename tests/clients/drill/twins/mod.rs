@@ -140,7 +140,7 @@ impl Run<'_> {
 
 #[tokio::test]
 async fn cluster_equals_one_without_the_incident() {
-    let Some(wrong) = drill(pintle(), seeds(0..6, 0..200)).await else { return };
+    let Some(wrong) = drill(pintle(), seeds(60..66, 0..200)).await else { return };
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
 

@@ -1,6 +1,7 @@
 //! Finishes the objects once their owners exist: adds the owner references, and gives the fields back to their former
 //! managers. The second removes the field manager of these commands, which marks an object as unfinished.
 
+use super::managers::{is_same, with_fields_returned};
 use super::step::{Action, Progress, Step};
 use super::{StepError, Target, for_each_step, is_own_manager};
 use crate::api_client::segment;
@@ -8,7 +9,6 @@ use crate::history_client::collection_path;
 use http::StatusCode;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
-use pintle_schema::managed_fields::{FieldSet, fields_v1};
 use std::collections::HashMap;
 
 /// Attempts for an object that its controller is changing at the same time.
@@ -220,35 +220,4 @@ fn managed_fields(step: &Step, live: &Value, owners: &Owners) -> Vec<Value> {
         entries.push(parse(json.as_bytes()).unwrap_or(entry));
     }
     entries
-}
-
-/// The entries of an object that others have edited since. Several users may share a field manager, as with Helm, so its
-/// former entry would lack their fields. Only the fields that were set back return to their former managers.
-fn with_fields_returned(step: &Step, live: &Value) -> Vec<Value> {
-    let fields_of = |entry: &Value| fields_v1::from_document(&entry["fieldsV1"]).unwrap_or_default();
-    let is_own = |entry: &Value| is_own_manager(entry.text_at(&["manager"]));
-    let (own, mut entries): (Vec<Value>, Vec<Value>) =
-        live.meta_list("managedFields").iter().cloned().partition(is_own);
-    let set_back = own.iter().map(fields_of).fold(FieldSet::new(), FieldSet::union);
-
-    for former in step.former.object.meta_list("managedFields").iter().filter(|former| !is_own(former)) {
-        let mut fields = fields_of(former).intersection(&set_back);
-        if fields.is_empty() {
-            continue;
-        }
-
-        let mut entry = former.clone();
-        if let Some(position) = entries.iter().position(|entry| is_same(entry, former)) {
-            entry = entries.remove(position);
-            fields = fields.union(fields_of(&entry));
-        }
-        super::rules::set(&mut entry, &["fieldsV1"], fields_v1::to_document(&fields));
-        entries.push(entry);
-    }
-    entries
-}
-
-/// Whether two entries of `managedFields` are those of one manager.
-fn is_same(left: &Value, right: &Value) -> bool {
-    ["manager", "operation", "subresource"].into_iter().all(|field| left[field] == right[field])
 }

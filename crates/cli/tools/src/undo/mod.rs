@@ -16,6 +16,7 @@ mod apply;
 mod edits;
 mod finish;
 mod helm;
+mod managers;
 mod plan;
 mod removals;
 mod report;

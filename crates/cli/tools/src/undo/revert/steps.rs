@@ -6,8 +6,8 @@ use super::selection::Role;
 use super::{RevertArgs, Scope};
 use crate::undo::edits::{self, Edit};
 use crate::undo::removals::{Removal, caused_by, former_of, removals_in};
-use crate::undo::rules;
 use crate::undo::step::{Action, Former, Replacement, Step};
+use crate::undo::{managers, rules};
 use pintle_command::failure::Failure;
 use pintle_meta::{Object, ObjectMut, Value};
 use pintle_reports::history::{ChangeAction, ObjectChange};
@@ -19,7 +19,10 @@ enum Event {
     Edited(Former, Edit),
     Removed(Former),
     /// The only event that is not undone.
-    EditedByOthers(Edit),
+    EditedByOthers {
+        before: Value,
+        after: Value,
+    },
 }
 
 /// The events of one object, oldest first.
@@ -137,9 +140,10 @@ fn add_edits_of_others<'a>(
     for change in foreign {
         if let Some(events) = by_object.get_mut(&change.key())
             && events.iter().any(|(earlier, _)| earlier.revision < change.revision)
-            && let Some(Event::Edited(_, edit)) = write_event(change)?
+            && let Some(Event::Edited(before, _)) = write_event(change)?
+            && let Some(after) = former_of(change, change.after.as_deref())?
         {
-            events.push((change, Event::EditedByOthers(edit.kept())));
+            events.push((change, Event::EditedByOthers { before: before.object, after: after.object }));
         }
     }
     Ok(())
@@ -271,7 +275,7 @@ fn decide_on_new_object(step: &mut Step, args: &RevertArgs, obstacle: Option<&st
 
 /// `foreign` is the last change of somebody else after the first event.
 fn step_for(events: Events<'_>, foreign: Option<&ObjectChange>, args: &RevertArgs) -> Option<Step> {
-    let undone = events.iter().filter(|(_, event)| !matches!(event, Event::EditedByOthers(_)));
+    let undone = events.iter().filter(|(_, event)| !matches!(event, Event::EditedByOthers { .. }));
     let by_people = undone.clone().filter(|(change, _)| !change.is_by_controller);
     let authors: BTreeSet<String> = by_people.filter_map(|(change, _)| name_of(change)).collect();
     let managers = undone.flat_map(|(change, _)| change.managers.clone()).collect();
@@ -306,17 +310,25 @@ fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Optio
             Event::Created(former) => Step::new(former, Action::Keep),
             Event::Edited(former, edit) => Step::new(former, Action::Update(vec![edit])),
             Event::Removed(former) => Step::new(former, Action::Create),
-            Event::EditedByOthers(_) => return None,
+            Event::EditedByOthers { .. } => return None,
         });
     };
 
     match (&mut step.action, event) {
         (Action::Keep, Event::Removed(_)) => return None,
-        (Action::Update(edits), Event::Edited(_, edit) | Event::EditedByOthers(edit)) => edits.push(edit),
+        (Action::Update(edits), Event::Edited(_, edit)) => edits.push(edit),
+        (Action::Update(edits), Event::EditedByOthers { before, after }) => {
+            edits.push(Edit::new(&before, &after).kept());
+            let entries = managers::with_edit(&step.former.object, &before, &after);
+            step.former.object.set_meta("managedFields", entries);
+        }
         (Action::Update(edits), Event::Removed(mut former)) => {
             let undone = edits::undo(edits, &former.object);
             step.differences.extend(undone.conflict());
             former.object = undone.object;
+            // With the managers of the undone edits, the next apply would conflict, or keep fields that it has dropped.
+            let entries = step.former.object.meta_list("managedFields").iter().cloned();
+            former.object.set_meta("managedFields", Value::from_iter(entries));
             step.former = former;
             step.action = Action::Create;
         }
