@@ -6,7 +6,7 @@ use pintle_storage::Storage;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{Cluster, Directory};
+use pintle_tests::{Apiserver, Cluster, Directory};
 use pintle_wire::pintle::history::ReadRequest;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -171,6 +171,24 @@ async fn state_at_a_time_that_no_archive_saw_has_a_warning() {
     let mut api = Cluster::start_with(&flags).await;
     archive.until(unseen.unsigned_abs()).await;
     api.send("GET", &path, "").await.assert_contains(200, "may be missing");
+}
+
+#[tokio::test]
+async fn clock_that_differs_selects_nothing_for_an_undo() {
+    let members = Members::new(1);
+    let archive = archive_in(&members.data(0));
+    let Some((faked, clock)) = archive.with_fake_clock(&members.directory) else { return };
+    std::fs::write(clock, "-1h\n").unwrap();
+    let _member = members.start(0, &[]);
+    archive.until(1).await;
+
+    let variables: Vec<_> = faked.variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let server = Apiserver::start_with_env(&[&members.plan.etcd_servers()], &variables);
+    server.until("/readyz", 200).await;
+
+    let changes = "/debug/history?namespace=default&objects=true";
+    server.get(&format!("{changes}&since=0")).await.assert_contains(400, "the clock of member");
+    server.get(&format!("{changes}&sinceRevision=1")).await.assert_contains(200, "Times may be wrong");
 }
 
 #[tokio::test]

@@ -137,7 +137,9 @@ async fn at_moment(
     }
 
     if let When::Time(time) = when
-        && source.current_until(revision).await?.is_some_and(|until| time.since(until) > EXACT_WITHIN)
+        && let Some((earliest, latest)) = source.times_of_next(revision).await?
+        && earliest < time
+        && latest.since(earliest) > EXACT_WITHIN
     {
         report.is_incomplete = true;
         report.notes.push(format!(

@@ -123,7 +123,7 @@ async fn run_command(args: &EncryptionArgs) -> Result<(), Failure> {
             terminal::print_to_stderr(&report::archive_warnings(reader.encryption_keys(), &inventory));
         }
         None if is_rewrite => errln!(
-            "note: backups and archives still need the old keys; --archive shows which, before you remove one"
+            "note: backups, archives and the history for undo still need the old keys; --archive shows which, before you remove one"
         ),
         None => {}
     }

@@ -3,6 +3,7 @@
 //! Storage has no times, so it only fills in what no archive has.
 
 mod authors;
+mod clocks;
 mod pieces;
 mod read;
 mod recent;
@@ -10,6 +11,7 @@ mod recent;
 pub use recent::{Recent, storage_failure};
 
 use crate::coverage::{Coverage, Period, Point, describe};
+use clocks::Clock;
 use pieces::Piece;
 use pintle_archive::{Error, Moment, Reader, Record, Span, Target, Timestamp};
 use pintle_meta::Status;
@@ -100,6 +102,8 @@ impl<'a> Source<'a> {
                 Err(why) => problems.push(why.to_string()),
             }
         }
+        readers.sort_by_cached_key(|reader| Clock::of(reader, recent.marks));
+
         let reason = match (readers.first(), problems.first()) {
             (Some(reader), _) => reason_for_start(reader),
             (None, Some(why)) => format!("Storage has compacted them, and {why}."),
@@ -153,7 +157,14 @@ impl<'a> Source<'a> {
             sentences.push(limit.to_owned());
         }
         sentences.extend(self.notes_on_unread_archives());
+        let differences = self.readers.iter().filter_map(|reader| self.clock_difference(reader));
+        sentences.extend(differences.map(|why| format!("Times may be wrong, because {why}.")));
         sentences.join(" ")
+    }
+
+    fn clock_difference(&self, reader: &Reader) -> Option<String> {
+        let (recent, _) = self.recent.as_ref()?;
+        clocks::difference(reader, recent.marks)
     }
 
     /// A sentence for each archive that is not read.
@@ -183,16 +194,35 @@ impl<'a> Source<'a> {
             When::Time(time) => time,
         };
 
+        let revision = self.revision_by_labels(time, ambiguity).await?;
+        let known = revision.max(self.pieces.first().map_or(0, |piece| piece.after));
+        let mut deciding = self.pieces.iter().filter(|piece| piece.has_state(known));
+        if ambiguity == Ambiguity::Refuse
+            && let Some(why) = deciding.find_map(|piece| self.clock_difference(&piece.reader))
+        {
+            return Err(Status::bad_request(format!(
+                "the time is ambiguous, because {why}; choose a revision with `pintle history`, and name it as revision=N"
+            )));
+        }
+        Ok(revision)
+    }
+
+    async fn revision_by_labels(&self, time: Timestamp, ambiguity: Ambiguity) -> Result<u64, Status> {
         let mut revision = 0;
         let mut is_archived = false;
         for reader in &self.readers {
+            let own_pieces = || self.pieces.iter().filter(|piece| Arc::ptr_eq(&piece.reader, reader));
+            if own_pieces().next().is_none() {
+                continue;
+            }
+
             let found = archived_revision_at(reader, time, ambiguity).await?;
             is_archived |= found.is_some();
             let ended = spans_of(reader).iter().rfind(|span| span.end() < time);
             let Some(reached) = found.or(ended.map(|span| span.last.revision)) else { continue };
 
             // An archive decides only for its own pieces.
-            for piece in self.pieces.iter().filter(|piece| Arc::ptr_eq(&piece.reader, reader)) {
+            for piece in own_pieces() {
                 let begins_there = reached == piece.after && reached == piece.span().first().revision;
                 if reached > piece.after || begins_there {
                     revision = revision.max(reached.min(piece.last));

@@ -109,23 +109,26 @@ impl Source<'_> {
         Ok(ScanEnd::Complete)
     }
 
-    /// A time until which a known revision was certainly the current one. `None` if no known change follows it.
-    pub(crate) async fn current_until(&self, revision: u64) -> Result<Option<Timestamp>, Status> {
+    /// The times between which the change after a revision was committed. `None` if no known change follows it.
+    pub(crate) async fn times_of_next(
+        &self,
+        revision: u64,
+    ) -> Result<Option<(Timestamp, Timestamp)>, Status> {
         let next = revision + 1;
         if self.coverage.last_known(next) != Some(next) || self.coverage.is_first(next) {
             return Ok(None);
         }
         if self.piece_after(revision).is_none() {
-            return Ok(self.recent.as_ref().map(|(recent, _)| recent.marks.times_of(next).0));
+            return Ok(self.recent.as_ref().map(|(recent, _)| recent.marks.times_of(next)));
         }
 
-        let mut until = None;
+        let mut times = None;
         let mut visit = |change: Record| {
-            until = Some(change.earliest);
+            times = Some((change.earliest, change.time));
             ControlFlow::Break(())
         };
         self.changes(Selection::All, revision, next, &mut visit).await?;
-        Ok(until)
+        Ok(times)
     }
 
     async fn stored_changes(
