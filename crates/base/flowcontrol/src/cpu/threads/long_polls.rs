@@ -35,7 +35,8 @@ impl LongPolls {
     }
 
     /// Once there are more long polls than workers, a further one would only slow the others down. So more of the same waits.
-    /// A flow also leaves half of the threads to other flows, and an operation leaves one for each worker to other operations.
+    /// A flow also leaves as many threads to the others as it has itself. The last thread for each worker is only for
+    /// operations without a long poll.
     pub(super) fn may_run(&self, flow: &CpuAccount, operation: Operation) -> bool {
         if self.len() <= self.workers {
             return true;
@@ -46,8 +47,10 @@ impl LongPolls {
             return false;
         }
 
-        let of_operation = self.requests.iter().filter(|request| request.operation() == operation);
-        let threads = THREADS_PER_WORKER * self.workers;
-        of_flow().count() < threads - self.len() && of_operation.count() < threads - self.workers
+        let free = THREADS_PER_WORKER * self.workers - self.len();
+        if free <= self.workers && self.requests.iter().any(|request| request.operation() == operation) {
+            return false;
+        }
+        of_flow().count() < free
     }
 }

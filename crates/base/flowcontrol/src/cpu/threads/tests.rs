@@ -112,6 +112,7 @@ async fn threads_are_bounded_for_one_operation_for_one_flow_and_in_total() {
     assert_eq!(concurrent_long_polls(1, 1, 2).await, 2);
     assert_eq!(concurrent_long_polls(1, 40, THREADS_PER_WORKER / 2).await, THREADS_PER_WORKER / 2);
     assert_eq!(concurrent_long_polls(40, 1, THREADS_PER_WORKER - 1).await, THREADS_PER_WORKER - 1);
+    assert_eq!(concurrent_long_polls(40, 2, THREADS_PER_WORKER - 1).await, THREADS_PER_WORKER - 1);
     assert_eq!(concurrent_long_polls(40, 40, THREADS_PER_WORKER).await, THREADS_PER_WORKER);
 }
 
