@@ -192,6 +192,37 @@ async fn clock_that_differs_selects_nothing_for_an_undo() {
 }
 
 #[tokio::test]
+async fn clock_that_was_wrong_and_is_corrected_selects_nothing_alone() {
+    let members = Members::new(1);
+    let preferred = Archive::in_directory(&members.directory);
+    let Some((behind, clock)) = preferred.with_fake_clock(&members.directory) else { return };
+    std::fs::write(clock, "-1h\n").unwrap();
+    let _member = members.start(0, &[]);
+    members.plan.healthy().await;
+    let log = members.directory.path().join("archiver.log");
+    let archiver = behind.start(&members.plan.clients, &[], log.clone());
+    let both_have = async |revision: i64| {
+        preferred.until(revision.unsigned_abs()).await;
+        archive_in(&members.data(0)).until(revision.unsigned_abs()).await;
+    };
+    both_have(1).await;
+
+    let [url, key_file] = preferred.apiserver_flags();
+    let mut api = Cluster::start_with(&[&members.plan.etcd_servers(), &url, &key_file]).await;
+    both_have(write(&mut api, 1).await).await;
+    archiver.stop().await;
+    let _archiver = preferred.start(&members.plan.clients, &[], log);
+    both_have(write(&mut api, 2).await).await;
+
+    // The object did not exist yet, but the wrong clock says so.
+    let time = jiff::Timestamp::now().as_millisecond() - 30 * 60_000;
+    api.until(&format!("{OF_OBJECT}&view=object&at={time}"), |status| {
+        status.text_at(&["message"]).contains("differed then")
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn embedded_storage_keeps_history_and_reports_its_reach() {
     let directory = Directory::new();
     let flags = [&directory.flag("--embedded-storage", "data"), "--embedded-storage-history-retention=24h"];

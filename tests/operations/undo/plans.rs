@@ -224,6 +224,36 @@ async fn later_apply_with_the_same_manager_keeps_its_fields() {
 }
 
 #[tokio::test]
+async fn later_applies_keep_their_values_and_their_fields() {
+    let dev = &mut start_dev().await;
+    let path = format!("{CONFIG_MAPS}/a");
+    let apply = async |dev: &mut Dev, user: &str, data: Json| {
+        let object =
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": data});
+        let headers = [
+            ("content-type", "application/apply-patch+yaml"),
+            ("impersonate-user", user),
+            ("impersonate-group", "system:masters"),
+        ];
+        let url = format!("{path}?fieldManager={user}");
+        let reply = dev.client.send(request("PATCH", &url, &headers, object.to_string())).await.unwrap();
+        assert!(reply.status < 300, "{}", reply.text());
+        reply.json()
+    };
+
+    let since = revision_of(&apply(dev, "ci", json!({"mode": "good", "dropped": "1"})).await);
+    apply(dev, "ci", json!({"mode": "bad", "added": "1"})).await;
+    apply(dev, "alice", json!({"added": "1"})).await;
+    apply(dev, "bob", json!({"dropped": "2"})).await;
+    send_as(dev, "ci", "DELETE", &path, &json!({})).await;
+
+    let output = run_with_difference(dev, &format!("revert --user ci --since {since} --apply")).await;
+    assert_has(&output, &["data.added, data.dropped stays"]);
+    let data = Value::from([("added", "1".into()), ("dropped", "3".into()), ("mode", "good".into())]);
+    assert_eq!(apply(dev, "bob", json!({"dropped": "3"})).await["data"], data);
+}
+
+#[tokio::test]
 async fn earlier_deletions_are_named_and_finished_work_is_not_repeated() {
     let dev = &mut start_dev().await;
     let pods = format!("{SHOP}/pods");

@@ -74,7 +74,8 @@ pub(crate) async fn describe(
 
     let shows_status = request.query.flag("status");
     if action == ChangeAction::Changed {
-        if shown(&before, shows_status) == shown(&after, shows_status) {
+        let matters_for_undo = request.query.flag("objects") && has_other_applied_fields(&before, &after);
+        if shown(&before, shows_status) == shown(&after, shows_status) && !matters_for_undo {
             return None;
         }
         if before.deletion_timestamp().is_none() && after.deletion_timestamp().is_some() {
@@ -94,6 +95,20 @@ pub(crate) async fn describe(
         change.diff = diff_of(&before, &after, shows_status, masks_secret);
     }
     Some(change)
+}
+
+/// An apply of the values that an object has already makes its user a manager of them, and a revert must leave them alone.
+/// The write with which an undo gives its fields back is no such apply.
+fn has_other_applied_fields(before: &Value, after: &Value) -> bool {
+    let earlier = before.meta_list("managedFields");
+    if earlier.iter().any(|entry| entry.text_at(&["manager"]).starts_with("pintle-")) {
+        return false;
+    }
+
+    let is_apply = |entry: &Value| {
+        entry.text_at(&["operation"]) == "Apply" && entry.text_at(&["subresource"]).is_empty()
+    };
+    after.meta_list("managedFields").iter().any(|entry| is_apply(entry) && !earlier.contains(entry))
 }
 
 /// A missing version is an empty map.

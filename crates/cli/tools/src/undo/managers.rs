@@ -2,7 +2,8 @@
 
 use super::step::Step;
 use super::{is_own_manager, rules};
-use pintle_meta::{Object, Value};
+use pintle_meta::value::parse;
+use pintle_meta::{Map, Object, Value};
 use pintle_schema::managed_fields::{FieldSet, fields_v1};
 
 /// The entries of `object`, if each manager had gained and lost the same fields as in the edit from `before` to `after`.
@@ -14,12 +15,10 @@ pub(super) fn with_edit(object: &Value, before: &Value, after: &Value) -> Value 
         }
     }
 
+    let taken = newly_managed(before, after);
     entries.retain_mut(|entry| {
-        let [had, earlier, later] = [object, before, after].map(|version| {
-            let same = version.meta_list("managedFields").iter().find(|other| is_same(other, entry));
-            same.map(fields_of).unwrap_or_default()
-        });
-        let lost = earlier.clone().difference(&later);
+        let [had, earlier, later] = [object, before, after].map(|version| fields_in(version, entry));
+        let lost = earlier.clone().union(taken.clone()).difference(&later);
         let gained = later.difference(&earlier);
 
         let fields = had.difference(&lost).union(gained);
@@ -27,6 +26,53 @@ pub(super) fn with_edit(object: &Value, before: &Value, after: &Value) -> Value 
         !fields.is_empty()
     });
     Value::from_iter(entries)
+}
+
+/// `before` without the values that have got a further manager in `after`. So an apply of the same value counts as an edit.
+pub(super) fn without_newly_managed(before: &Value, after: &Value) -> Value {
+    let mut object = before.clone();
+    remove_values(&mut object, &fields_v1::to_document(&newly_managed(before, after)), &Value::Null);
+    object
+}
+
+/// `fields` has the form of `fieldsV1`. The fields of `key` stay, because they identify an item of a list.
+fn remove_values(part: &mut Value, fields: &Value, key: &Value) {
+    for (element, below) in fields.as_map().into_iter().flat_map(Map::iter) {
+        match (element.as_str().split_once(':'), &mut *part) {
+            (Some(("f", name)), Value::Map(members)) if key.get(name).is_none() => {
+                match members.get_mut(name) {
+                    Some(member) if !below.is_empty() => remove_values(member, below, &Value::Null),
+                    // An empty map may be managed without its members.
+                    Some(Value::Map(_)) | None => {}
+                    Some(_) => {
+                        members.remove(name);
+                    }
+                }
+            }
+            (Some(("k", json)), Value::List(items)) => {
+                let Ok(key) = parse(json.as_bytes()) else { continue };
+                let has_key = |item: &&mut Value| {
+                    key.as_map()
+                        .is_some_and(|key| key.iter().all(|(name, value)| item[name.as_str()] == *value))
+                };
+                if let Some(item) = items.make_mut().iter_mut().find(has_key) {
+                    remove_values(item, below, &key);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn newly_managed(before: &Value, after: &Value) -> FieldSet {
+    let gained = |entry: &Value| fields_of(entry).difference(&fields_in(before, entry));
+    after.meta_list("managedFields").iter().map(gained).fold(FieldSet::new(), FieldSet::union)
+}
+
+/// The fields that the manager of `entry` has in an object.
+fn fields_in(object: &Value, entry: &Value) -> FieldSet {
+    let same = object.meta_list("managedFields").iter().find(|other| is_same(other, entry));
+    same.map(fields_of).unwrap_or_default()
 }
 
 /// The entries of an object that others have edited since. Several users may share a field manager, as with Helm, so its

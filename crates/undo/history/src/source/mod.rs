@@ -54,7 +54,7 @@ pub enum NoArchive {
     #[error("the archive is that of another storage cluster, or from before a restore")]
     Foreign,
     /// An earlier attempt of this request has failed with it. Contains its name.
-    #[error("{0} has a file that can't be read")]
+    #[error("{0} has a file that can't be read, or wrong times")]
     LeftOut(String),
     /// The bucket hangs.
     #[error("the archive does not respond")]
@@ -162,11 +162,6 @@ impl<'a> Source<'a> {
         sentences.join(" ")
     }
 
-    fn clock_difference(&self, reader: &Reader) -> Option<String> {
-        let (recent, _) = self.recent.as_ref()?;
-        clocks::difference(reader, recent.marks)
-    }
-
     /// A sentence for each archive that is not read.
     pub(crate) fn notes_on_unread_archives(&self) -> impl Iterator<Item = String> {
         self.problems.iter().map(|why| format!("History may lack changes, because {why}."))
@@ -195,15 +190,7 @@ impl<'a> Source<'a> {
         };
 
         let revision = self.revision_by_labels(time, ambiguity).await?;
-        let known = revision.max(self.pieces.first().map_or(0, |piece| piece.after));
-        let mut deciding = self.pieces.iter().filter(|piece| piece.has_state(known));
-        if ambiguity == Ambiguity::Refuse
-            && let Some(why) = deciding.find_map(|piece| self.clock_difference(&piece.reader))
-        {
-            return Err(Status::bad_request(format!(
-                "the time is ambiguous, because {why}; choose a revision with `pintle history`, and name it as revision=N"
-            )));
-        }
+        self.confirm(revision, time, ambiguity).await?;
         Ok(revision)
     }
 

@@ -1,5 +1,6 @@
 //! Reads that combine the archive and the history that storage has not compacted.
 
+use super::clocks::times_in;
 use super::{Source, Visitor, archive_failure, period_of};
 use crate::coverage::Point;
 use bytes::Bytes;
@@ -118,17 +119,10 @@ impl Source<'_> {
         if self.coverage.last_known(next) != Some(next) || self.coverage.is_first(next) {
             return Ok(None);
         }
-        if self.piece_after(revision).is_none() {
-            return Ok(self.recent.as_ref().map(|(recent, _)| recent.marks.times_of(next)));
+        match self.piece_after(revision) {
+            Some(piece) => times_in(&piece.reader, next).await,
+            None => Ok(self.recent.as_ref().map(|(recent, _)| recent.marks.times_of(next))),
         }
-
-        let mut times = None;
-        let mut visit = |change: Record| {
-            times = Some((change.earliest, change.time));
-            ControlFlow::Break(())
-        };
-        self.changes(Selection::All, revision, next, &mut visit).await?;
-        Ok(times)
     }
 
     async fn stored_changes(

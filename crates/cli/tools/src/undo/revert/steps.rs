@@ -318,7 +318,7 @@ fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Optio
         (Action::Keep, Event::Removed(_)) => return None,
         (Action::Update(edits), Event::Edited(_, edit)) => edits.push(edit),
         (Action::Update(edits), Event::EditedByOthers { before, after }) => {
-            edits.push(Edit::new(&before, &after).kept());
+            edits.push(Edit::new(&managers::without_newly_managed(&before, &after), &after).kept());
             let entries = managers::with_edit(&step.former.object, &before, &after);
             step.former.object.set_meta("managedFields", entries);
         }
