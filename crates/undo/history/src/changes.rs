@@ -132,6 +132,11 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
     }
     report.is_incomplete = !report.notes.is_empty();
     report.notes.extend(request.viewer.note_if_restricted().await?);
+    if ambiguity == Ambiguity::TakeEarliest
+        && let Some(why) = source.doubt_about_times(start).await?
+    {
+        report.notes.push(format!("The list may begin too early or too late, because {why}."));
+    }
 
     let mut page = Page::read(request, &source, &scope, start, period.last.revision).await?;
     let mut latest = page.earlier_versions(request, &source, start).await?;

@@ -1,6 +1,6 @@
 //! Each member labels its history with its own clock. One wrong clock must not decide what an undo selects.
 
-use super::{Ambiguity, Source, UNREADABLE, archive_failure, spans_of};
+use super::{Source, archive_failure, spans_of};
 use crate::describe::EXACT_WITHIN;
 use crate::marks::Marks;
 use pintle_archive::{Reader, Record, Scan, Selection, Timestamp};
@@ -46,65 +46,29 @@ impl Source<'_> {
         Some(format!("the clock of member {member} differs from that of this API server"))
     }
 
-    /// Checks that `revision` was the current one at `time`. A clock that was corrected during a restart leaves no trace in its
-    /// own archive, so the archives vote.
-    pub(super) async fn confirm(
-        &self,
-        revision: u64,
-        time: Timestamp,
-        ambiguity: Ambiguity,
-    ) -> Result<(), Status> {
+    /// Why the times of a revision and of the next one can't be trusted. A clock that was corrected during a restart leaves no
+    /// trace in its own archive, so this also compares the archives with each other.
+    pub(crate) async fn doubt_about_times(&self, revision: u64) -> Result<Option<String>, Status> {
         let revision = revision.max(self.pieces.first().map_or(0, |piece| piece.after));
         let mut deciding = self.pieces.iter().filter(|piece| piece.has_state(revision));
-        let mut doubt = deciding.find_map(|piece| self.clock_difference(&piece.reader));
+        let difference = deciding.find_map(|piece| self.clock_difference(&piece.reader));
+        if difference.is_some() || self.readers.len() < 2 {
+            return Ok(difference);
+        }
 
-        if self.readers.len() > 1 {
-            let mut votes = Vec::new();
+        for revision in [revision, revision + 1] {
+            let mut times = Vec::new();
             for reader in self.readers.iter().filter(|reader| self.clock_difference(reader).is_none()) {
-                votes.push(vote(reader, revision, time).await?);
+                times.extend(times_in(reader, revision).await?);
             }
 
-            let count = |wanted: Vote| votes.iter().filter(|vote| **vote == wanted).count();
-            if count(Vote::No) > count(Vote::Yes).max(1) {
-                // The server then tries again without the archive.
-                return Err(Status::service_unavailable(format!(
-                    "{UNREADABLE}: its times differ from those of the others"
-                )));
-            }
-            if count(Vote::No) > 0 && count(Vote::No) >= count(Vote::Yes) {
-                doubt = Some("the clocks of the members differed then".to_owned());
+            let not_before = times.iter().map(|(earliest, _)| *earliest).max().unwrap_or_default();
+            if times.iter().any(|(_, latest)| not_before.since(*latest) > EXACT_WITHIN) {
+                return Ok(Some("the clocks of the members differed then".to_owned()));
             }
         }
-
-        match doubt {
-            Some(why) if ambiguity == Ambiguity::Refuse => Err(Status::bad_request(format!(
-                "the time is ambiguous, because {why}; choose a revision with `pintle history`, and name it as revision=N"
-            ))),
-            _ => Ok(()),
-        }
+        Ok(None)
     }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Vote {
-    Yes,
-    No,
-    Unsure,
-}
-
-/// Whether an archive has `revision` before `time`, and the next one after it.
-async fn vote(reader: &Reader, revision: u64, time: Timestamp) -> Result<Vote, Status> {
-    let own = times_in(reader, revision).await?;
-    let next = times_in(reader, revision + 1).await?;
-
-    let is_too_new = own.is_some_and(|(earliest, _)| earliest.since(time) > EXACT_WITHIN);
-    let is_too_old = next.is_some_and(|(_, latest)| time.since(latest) > EXACT_WITHIN);
-    if is_too_new || is_too_old {
-        return Ok(Vote::No);
-    }
-
-    let is_exact = next.or(own).is_some_and(|(earliest, latest)| latest.since(earliest) <= EXACT_WITHIN);
-    Ok(if is_exact { Vote::Yes } else { Vote::Unsure })
 }
 
 /// The times between which a change was committed, by the clock of one archive. `None` if that lacks the change.

@@ -54,7 +54,7 @@ pub enum NoArchive {
     #[error("the archive is that of another storage cluster, or from before a restore")]
     Foreign,
     /// An earlier attempt of this request has failed with it. Contains its name.
-    #[error("{0} has a file that can't be read, or wrong times")]
+    #[error("{0} has a file that can't be read")]
     LeftOut(String),
     /// The bucket hangs.
     #[error("the archive does not respond")]
@@ -190,7 +190,13 @@ impl<'a> Source<'a> {
         };
 
         let revision = self.revision_by_labels(time, ambiguity).await?;
-        self.confirm(revision, time, ambiguity).await?;
+        if ambiguity == Ambiguity::Refuse
+            && let Some(why) = self.doubt_about_times(revision).await?
+        {
+            return Err(Status::bad_request(format!(
+                "the time is ambiguous, because {why}; choose a revision with `pintle history`, and name it as revision=N"
+            )));
+        }
         Ok(revision)
     }
 
