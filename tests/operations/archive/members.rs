@@ -2,7 +2,7 @@
 
 use super::Archive;
 use pintle_meta::{Object, Value};
-use pintle_storage::Storage;
+use pintle_storage::{Error, Revision, Storage};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
@@ -33,14 +33,25 @@ impl Members {
         self.plan.start_with(index, &self.data(index), &[&own, flags].concat())
     }
 
-    /// Compacts all revisions, once these members have them in their history.
-    async fn compact(&self, running: impl IntoIterator<Item = usize>) {
+    /// Waits until these members have the current revision in their history, and returns it.
+    async fn archived(&self, running: impl IntoIterator<Item = usize>) -> Revision {
         let storage = self.plan.storage();
         let revision = eventually!(storage.revision().await).await;
         for index in running {
             archive_in(&self.data(index)).until(revision.get()).await;
         }
-        storage.compact(revision).await.unwrap();
+        revision
+    }
+
+    /// Compacts all revisions, once these members have them in their history.
+    async fn compact(&self, running: impl IntoIterator<Item = usize>) {
+        let revision = self.archived(running).await;
+        let storage = self.plan.storage();
+        eventually!(
+            matches!(storage.compact(revision).await, Ok(_) | Err(Error::Compacted { .. })),
+            "the compaction fails"
+        )
+        .await;
     }
 }
 
@@ -80,7 +91,9 @@ async fn history_is_whole_after_each_member_was_down_and_one_lost_its_disk() {
         }
         processes.push(members.start(down, &[]));
         members.plan.healthy().await;
-        archive_in(&members.data(down)).until(written[written.len() - 1].unsigned_abs()).await;
+        // The others must have all up to the end of its gap, before the next one stops.
+        members.archived([down]).await;
+        members.archived(0..3).await;
     }
 
     // As with kubeadm, this server knows only one member. It is the one without the old files.
@@ -111,7 +124,7 @@ async fn damaged_files_of_one_member_do_not_hide_the_other_copies() {
     for damaged in 0..3 {
         let snapshots = members.data(damaged).join("history/snapshots");
         std::fs::rename(&snapshots, snapshots.with_extension("lost")).unwrap();
-        api.ok("GET", &of_missing, "").await;
+        api.server.until(&of_missing, 200).await;
         api.until(OF_OBJECT, |report| revisions(report) == written).await;
         std::fs::rename(snapshots.with_extension("lost"), snapshots).unwrap();
     }

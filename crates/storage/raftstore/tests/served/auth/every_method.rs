@@ -19,7 +19,7 @@ const OPEN: [&str; 3] = ["Auth/Authenticate", "Health/Check", "Health/Watch"];
 /// Methods that every user may call.
 const FOR_USERS: [&str; 3] = ["Cluster/MemberList", "Maintenance/Status", "Lease/LeaseGrant"];
 /// Methods that must be denied before the request is looked at, so that an empty one will do.
-const FOR_ROOT: &str = "KV/Compact Tenants/Get Tenants/Change
+const FOR_ROOT: &str = "KV/Compact Tenants/Get Tenants/Change History/Read
     Cluster/MemberAdd Cluster/MemberRemove Cluster/MemberUpdate Cluster/MemberPromote
     Maintenance/Defragment Maintenance/Hash Maintenance/HashKV Maintenance/Snapshot Maintenance/MoveLeader
     Maintenance/Downgrade Auth/AuthEnable Auth/AuthDisable Auth/AuthStatus
