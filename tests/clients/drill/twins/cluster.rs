@@ -82,7 +82,11 @@ impl Twin {
 
         let Script { culprit, namespace, .. } = script;
         let scope = if script.names_namespace { format!("namespace/{namespace}") } else { "-A".to_owned() };
-        let selection = format!("{scope} --user={culprit} --since=revision={before} --delete-created");
+        // Other seeds go on. A write that is still under way has no user yet, and the command would warn of that.
+        let now = self.revision().await;
+        let selection = format!(
+            "{scope} --user={culprit} --since=revision={before} --until=revision={now} --delete-created"
+        );
         // Earlier releases can't save a plan.
         if !script.saves_plan || self.program != pintle() {
             return revert(format!("{selection} --apply")).await;

@@ -114,7 +114,10 @@ impl Run<'_> {
         }
 
         if (output.code == Some(0)) != named.is_empty() {
-            return Err(format!("the exit status is {:?}: {}", output.code, output.stderr));
+            return Err(format!(
+                "the exit status is {:?}: {}{}",
+                output.code, output.stderr, report["notes"]
+            ));
         }
         Ok(named)
     }
