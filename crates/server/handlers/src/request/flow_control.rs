@@ -35,6 +35,7 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
         verb: &info.verb,
         path: &info.path,
         is_resource: info.is_resource,
+        is_custom: !info.group.is_empty() && !super::route::is_built_in(&server.borrow_served(), info),
         group: &info.group,
         resource: &info.resource,
         subresource: &info.subresource,
