@@ -154,7 +154,13 @@ async fn upgrade_does_not_turn_history_on(root: &Path, package: &Path) {
     let earlier = fs::read_to_string(&status)
         .unwrap()
         .replace(concat!("Version: ", env!("CARGO_PKG_VERSION")), "Version: 0.3.0");
-    fs::write(&status, earlier).unwrap();
+    fs::write(&status, &earlier).unwrap();
     dpkg(root, &install).await;
     assert!(!is_on());
+
+    let settings = root.join("etc/pintle/storage.env");
+    fs::write(&settings, fs::read_to_string(&settings).unwrap() + "ETCD_HISTORY_RETENTION=24h\n").unwrap();
+    fs::write(&status, earlier).unwrap();
+    dpkg(root, &install).await;
+    assert!(is_on(), "the operator's own line was disabled");
 }
