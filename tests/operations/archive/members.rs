@@ -318,3 +318,28 @@ async fn history_gives_way_when_disk_space_is_short() {
     )
     .await;
 }
+
+#[tokio::test]
+async fn history_outlasts_the_absence_of_its_key() {
+    let members = Members::new(1);
+    let member = members.start(0, &[]);
+    let archive = archive_in(&members.data(0));
+    archive.until(1).await;
+    members.plan.ctl("put key value").await.assert_success();
+    archive.until(2).await;
+    member.stop().await;
+
+    let key = members.data(0).join("history/key");
+    let aside = members.directory.path().join("key-aside");
+    std::fs::rename(&key, &aside).unwrap();
+    let member = members.start(0, &[]);
+    eventually!(
+        key.exists() || member.log().contains("put it back"),
+        "the member has not looked for the key"
+    )
+    .await;
+
+    assert!(!key.exists(), "a new history has replaced the old one");
+    std::fs::rename(aside, key).unwrap();
+    assert_eq!(archive.until(2).await[0]["firstRevision"], 1);
+}

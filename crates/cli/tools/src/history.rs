@@ -165,8 +165,9 @@ async fn print_object(
     let object =
         report.objects.first().ok_or_else(|| failed("the response of /debug/history has no object"))?;
 
-    for note in report.reach.iter().chain(&report.notes) {
-        errln!("note: {}", printable(note));
+    let notes = Notes { reach: report.reach, sentences: report.notes, ..Notes::default() };
+    for line in notes.lines() {
+        errln!("{line}");
     }
     errln!("The object at revision {}, {}:", report.revision, report.time);
     print_document(object.json.as_bytes(), args.output.unwrap_or(Format::Yaml))

@@ -116,13 +116,16 @@ fn s3_settings() -> Result<AmazonS3Builder> {
         builder = builder.with_config(key, value);
     }
 
-    // The token for a private server must not go to Amazon. Amazon's own endpoints of S3 have no STS.
-    let endpoint = std::env::var("AWS_ENDPOINT_URL").unwrap_or_default();
-    let is_private = !endpoint.trim().is_empty() && !endpoint.contains(".amazonaws.com");
+    Ok(with_sts_of(builder, std::env::var("AWS_ENDPOINT_URL").unwrap_or_default().trim()))
+}
+
+/// The token for a private server must not go to Amazon. Amazon's own endpoints of S3 have no STS.
+fn with_sts_of(builder: AmazonS3Builder, endpoint: &str) -> AmazonS3Builder {
+    let is_private = !endpoint.is_empty() && !endpoint.contains(".amazonaws.com");
     if is_private && builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint).is_none() {
-        builder = builder.with_config(AmazonS3ConfigKey::StsEndpoint, endpoint.trim());
+        return builder.with_config(AmazonS3ConfigKey::StsEndpoint, endpoint);
     }
-    Ok(builder)
+    builder
 }
 
 fn directory(path: &Path, creates: bool) -> Result<Bucket> {
@@ -237,6 +240,19 @@ mod tests {
         let incomplete = AmazonS3Builder::new().with_config(AmazonS3ConfigKey::RoleArn, "role");
         assert!(!names_credentials(&incomplete));
         assert!(names_credentials(&AmazonS3Builder::new().with_access_key_id("id")));
+    }
+
+    #[test]
+    fn token_goes_to_a_private_server_unless_another_one_is_named() {
+        let key = AmazonS3ConfigKey::StsEndpoint;
+        let sts = |builder, endpoint| with_sts_of(builder, endpoint).get_config_value(&key);
+
+        assert_eq!(sts(AmazonS3Builder::new(), "https://s3.test").unwrap(), "https://s3.test");
+        assert_eq!(sts(AmazonS3Builder::new(), "https://s3.eu-west-1.amazonaws.com"), None);
+        assert_eq!(sts(AmazonS3Builder::new(), ""), None);
+
+        let named = AmazonS3Builder::new().with_config(key, "https://sts.test");
+        assert_eq!(sts(named, "https://s3.test").unwrap(), "https://sts.test");
     }
 
     #[test]

@@ -133,6 +133,7 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
     report.is_incomplete = !report.notes.is_empty();
     report.notes.extend(request.viewer.note_if_restricted().await?);
     if ambiguity == Ambiguity::TakeEarliest
+        && request.query.first("continue").is_none()
         && let Some(why) = source.doubt_about_times(start).await?
     {
         report.notes.push(format!("The list may begin too early or too late, because {why}."));

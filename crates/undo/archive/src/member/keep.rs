@@ -1,11 +1,11 @@
 //! Runs the archiver of a member. The member works without its history, so no failure here ends the process.
 //!
-//! The history is deleted in two cases only: the member needs the space, or the key is gone, without which nobody can read it.
+//! It deletes a history only if the member needs the space.
 
 use super::KEY_FILE;
 use crate::archiver::{Host, Settings, run_on};
 use crate::error::{Error, Result};
-use crate::files::{Archive, blocking};
+use crate::files::{Archive, DIRECTORIES, SNAPSHOTS, blocking};
 use crate::keys::Keys;
 use pintle_storage::Storage;
 use std::fs::{self, DirBuilder, File};
@@ -148,6 +148,9 @@ async fn change_of_key(directory: &Path, key: &str) -> Result<()> {
 fn open(directory: &Path) -> Result<(Archive, String)> {
     let key = match read_key(directory)? {
         Some(key) => key,
+        None if has_snapshots(directory)? => {
+            return Err(io::Error::other(format!("the file `{KEY_FILE}` is missing; put it back")).into());
+        }
         None => create(directory)?,
     };
 
@@ -158,6 +161,12 @@ fn open(directory: &Path) -> Result<(Archive, String)> {
 
 fn read_key(directory: &Path) -> io::Result<Option<String>> {
     if_exists(fs::read_to_string(directory.join(KEY_FILE)))
+}
+
+/// A history begins with a snapshot. Files without one are what the archiver still wrote while its history was deleted.
+fn has_snapshots(directory: &Path) -> io::Result<bool> {
+    let entries = if_exists(fs::read_dir(directory.join(SNAPSHOTS)))?;
+    Ok(entries.is_some_and(|mut entries| entries.next().is_some()))
 }
 
 /// Begins an empty history, and returns its key.
@@ -178,10 +187,11 @@ fn create(directory: &Path) -> io::Result<String> {
     Ok(key)
 }
 
-/// The key goes first, so that a crash leaves no history with holes.
+/// The snapshots and the key go first, so that a crash leaves no history with holes.
 fn clear(directory: &Path) -> io::Result<()> {
+    if_exists(fs::remove_dir_all(directory.join(SNAPSHOTS)))?;
     if_exists(fs::remove_file(directory.join(KEY_FILE)))?;
-    for name in crate::files::DIRECTORIES {
+    for name in DIRECTORIES {
         if_exists(fs::remove_dir_all(directory.join(name)))?;
     }
     Ok(())

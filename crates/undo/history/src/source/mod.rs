@@ -53,9 +53,6 @@ pub enum NoArchive {
     /// The archive does not end in this storage.
     #[error("the archive is that of another storage cluster, or from before a restore")]
     Foreign,
-    /// An earlier attempt of this request has failed with it. Contains its name.
-    #[error("{0} has a file that can't be read")]
-    LeftOut(String),
     /// The bucket hangs.
     #[error("the archive does not respond")]
     TimedOut,
@@ -79,15 +76,16 @@ pub(crate) enum Ambiguity {
 }
 
 impl<'a> Source<'a> {
-    /// The source of an API server.
+    /// The source of an API server. `left_out` is the position of an archive with which this request has failed before. It is
+    /// below [`Source::archive_count`].
     ///
     /// # Errors
     /// Those of storage.
     pub async fn of_server(
-        storage_prefix: &'a str,
         cluster: ClusterIndex,
         recent: Recent<'a>,
         archives: Vec<Result<Reader, NoArchive>>,
+        left_out: Option<usize>,
     ) -> Result<Source<'a>, Status> {
         // First, so that each user is either among these, or in storage at the current revision.
         let pending_authors = recent.authors.pending();
@@ -101,6 +99,13 @@ impl<'a> Source<'a> {
                 Ok(_) => problems.push(NoArchive::Foreign.to_string()),
                 Err(why) => problems.push(why.to_string()),
             }
+        }
+        if let Some(position) = left_out.filter(|position| *position < readers.len()) {
+            let name = match readers.remove(position).member() {
+                Some(member) => format!("the history of member {member}"),
+                None => "the archive".to_owned(),
+            };
+            problems.push(format!("{name} has a file that can't be read"));
         }
         readers.sort_by_cached_key(|reader| Clock::of(reader, recent.marks));
 
@@ -126,7 +131,7 @@ impl<'a> Source<'a> {
         let coverage = Coverage::new(periods, reason);
         Ok(Source {
             cluster,
-            storage_prefix,
+            storage_prefix: recent.storage_prefix,
             pieces: pieces::choose(&readers, end),
             readers,
             problems,
@@ -194,7 +199,8 @@ impl<'a> Source<'a> {
             && let Some(why) = self.doubt_about_times(revision).await?
         {
             return Err(Status::bad_request(format!(
-                "the time is ambiguous, because {why}; choose a revision with `pintle history`, and name it as revision=N"
+                "the time is ambiguous, because {why}; name a revision in its place. If `pintle history` shows a change at \
+                 revision 8812, the state before it is revision=8811"
             )));
         }
         Ok(revision)

@@ -32,8 +32,8 @@ const EMPTY_STORE: u64 = 1;
 pub struct Recent<'a> {
     /// Without the layer of encryption, so that only what is shown gets decrypted.
     pub storage: Arc<dyn Storage>,
-    /// A key that the server may read, also as a tenant, to ask whether a revision is compacted. It need not exist.
-    pub own_key: &'a str,
+    /// Prefix of the server's keys. Even a tenant may read it as a key, to ask whether a revision is compacted.
+    pub storage_prefix: &'a str,
     /// Times of its revisions.
     pub marks: &'a Marks,
     /// Users of its writes.
@@ -144,7 +144,8 @@ impl Recent<'_> {
     }
 
     pub(super) async fn is_compacted(&self, revision: u64) -> Result<bool, Status> {
-        let request = RangeRequest::new(KeyRange::key(self.own_key.to_owned())).at(Revision::new(revision));
+        let request =
+            RangeRequest::new(KeyRange::key(self.storage_prefix.to_owned())).at(Revision::new(revision));
         match self.storage.range(request).await {
             Ok(_) => Ok(false),
             Err(Error::Compacted { .. }) => Ok(true),
@@ -167,7 +168,8 @@ impl Recent<'_> {
     }
 
     async fn watch_until_error(&self, from: u64) -> pintle_storage::Result<()> {
-        let request = WatchRequest::new(KeyRange::key(self.own_key.to_owned())).from(Revision::new(from));
+        let request =
+            WatchRequest::new(KeyRange::key(self.storage_prefix.to_owned())).from(Revision::new(from));
         let mut watch = self.storage.watch(request).await?;
         while watch.try_next().await?.is_some() {}
         Ok(())

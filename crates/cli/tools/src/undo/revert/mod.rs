@@ -8,12 +8,14 @@ use super::helm::{Record, UNSEEN_OBJECTS};
 use super::removals::{changes_while_collected, read_changes};
 use super::step::Step;
 use super::{Origin, UndoArgs, Work, caller};
-use crate::history_client::{HistoryClient, NamedObject, Needs, Notes, SourceArgs, parse_when, since};
+use crate::history_client::{
+    HistoryClient, NamedObject, Needs, Notes, Parameters, SourceArgs, parse_when, since,
+};
 use clap::{ArgGroup, Args};
 use pintle_command::failure::Failure;
 use pintle_command::runtime;
 use pintle_meta::Object;
-use pintle_reports::history::{ObjectChange, When};
+use pintle_reports::history::{ChangesReport, ObjectChange, When};
 use selection::{Role, Selection};
 use std::collections::HashSet;
 use tokio::runtime::Builder;
@@ -90,6 +92,9 @@ async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
     let mut notes = Notes::default();
     let client = HistoryClient::connect(&args.source, Needs::Cluster, &mut notes).await?;
     let scope = Scope::of(&client, args)?;
+    if let Some(until @ When::Time(_)) = args.until {
+        check_time(&client, &scope, until).await?;
+    }
     let mut changes = scope.read(&client, start, &mut notes).await?;
 
     let selection = Selection { args, scope: &scope, caller: caller(&client, &args.undo).await };
@@ -163,6 +168,14 @@ fn check_period(since: When, until: Option<When>) -> Result<(), Failure> {
     }
 }
 
+/// Fails if a wrong clock has made a time ambiguous. History checks that for the start of a list with whole objects.
+async fn check_time(client: &HistoryClient, scope: &Scope, time: When) -> Result<(), Failure> {
+    let mut parameters = scope.parameters(time);
+    parameters.push(("objects", "true".to_owned()));
+    client.page::<ChangesReport>(&parameters, None).await?;
+    Ok(())
+}
+
 /// The changes that can't be decoded and are selected, and such deletions beside the objects that are brought back.
 /// Nothing shows whose dependents these were.
 fn unreadable(changes: &[ObjectChange], roles: &[Role], steps: &[Step]) -> Vec<String> {
@@ -220,13 +233,7 @@ impl Scope {
         }
     }
 
-    /// The changes in the scope, and those among which the dependents of its deleted objects are. Oldest first.
-    async fn read(
-        &self,
-        client: &HistoryClient,
-        start: When,
-        notes: &mut Notes,
-    ) -> Result<Vec<ObjectChange>, Failure> {
+    fn parameters(&self, start: When) -> Parameters {
         let everywhere = ("allNamespaces", "true".to_owned());
         let mut parameters = match self {
             Scope::Cluster => vec![everywhere],
@@ -237,8 +244,18 @@ impl Scope {
             Scope::Object(named) => vec![("namespace", named.namespace.clone())],
         };
         parameters.push(since(start));
+        parameters
+    }
+
+    /// The changes in the scope, and those among which the dependents of its deleted objects are. Oldest first.
+    async fn read(
+        &self,
+        client: &HistoryClient,
+        start: When,
+        notes: &mut Notes,
+    ) -> Result<Vec<ObjectChange>, Failure> {
         // Even a plan needs the values of Secrets, to compare them. It never prints them.
-        let (mut changes, _) = read_changes(client, parameters, true, notes, |_| false).await?;
+        let (mut changes, _) = read_changes(client, self.parameters(start), true, notes, |_| false).await?;
         if matches!(self, Scope::Cluster) {
             return Ok(changes);
         }

@@ -61,7 +61,7 @@ impl History {
 
 impl Server {
     /// The history of a storage cluster: that of `--archive-url`, that of its members, and its uncompacted revisions.
-    /// `left_out` is the position of an archive that is not to be read, among those that can be opened.
+    /// `left_out` is the position of an archive that is not to be read.
     ///
     /// # Errors
     /// Those of storage. An archive that can't be read only shortens the history, and the source says so.
@@ -85,23 +85,13 @@ impl Server {
         }
         archives.extend(archives_of_members(&storage).await);
 
-        if let Some(position) = left_out
-            && let Some(archive) = archives.iter_mut().filter(|archive| archive.is_ok()).nth(position)
-        {
-            let name = match archive.as_ref().ok().and_then(Reader::member) {
-                Some(member) => format!("the history of member {member}"),
-                None => "the archive".to_owned(),
-            };
-            *archive = Err(NoArchive::LeftOut(name));
-        }
-
         let recent = Recent {
             storage,
-            own_key: &self.config.storage_prefix,
+            storage_prefix: &self.config.storage_prefix,
             marks: history.marks(cluster),
             authors: history.authors(cluster),
         };
-        Source::of_server(&self.config.storage_prefix, cluster, recent, archives).await
+        Source::of_server(cluster, recent, archives, left_out).await
     }
 }
 
