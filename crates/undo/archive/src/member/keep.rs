@@ -7,6 +7,7 @@ use crate::archiver::{Host, Settings, run_on};
 use crate::error::{Error, Result};
 use crate::files::{Archive, DIRECTORIES, SNAPSHOTS, blocking};
 use crate::keys::Keys;
+use pintle_retry::LogLimit;
 use pintle_storage::Storage;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Write};
@@ -55,23 +56,7 @@ pub async fn keep_history(
 ) {
     let shown = directory.display();
     loop {
-        let archiving = async {
-            loop {
-                let error = match archive(&directory, &storage, limits, &spare_bytes, &stop).await {
-                    Ok(end) => return end,
-                    Err(error) => error,
-                };
-                tracing::error!(
-                    %error,
-                    directory = %shown,
-                    "the history can't be continued; trying again. `pintle ctl defrag --purge-history` deletes it, and \
-                     begins a new one"
-                );
-                if stop.run_until_cancelled(sleep(RETRY_AFTER)).await.is_none() {
-                    return End::Stopped;
-                }
-            }
-        };
+        let archiving = archive_with_retries(&directory, &storage, limits, &spare_bytes, &stop);
         let end = tokio::select! {
             biased;
             () = lack_of_space(&spare_bytes) => End::NoSpace,
@@ -102,15 +87,47 @@ pub async fn keep_history(
     }
 }
 
+async fn archive_with_retries(
+    directory: &Path,
+    storage: &Arc<dyn Storage>,
+    limits: HistoryLimits,
+    spare_bytes: &SpareBytes,
+    stop: &CancellationToken,
+) -> End {
+    let errors = LogLimit::new(RETRY_AFTER);
+    loop {
+        let own_directory = directory.to_owned();
+        let (error, pause) = match blocking(move || open(&own_directory)).await {
+            // Opening is cheap, and a compaction during the pause would leave a gap.
+            Err(error) => (error, INTERVAL),
+            Ok(opened) => match archive(opened, directory, storage, limits, spare_bytes, stop).await {
+                Ok(end) => return end,
+                Err(error) => (error, RETRY_AFTER),
+            },
+        };
+
+        if errors.is_due(()) {
+            tracing::error!(
+                %error,
+                directory = %directory.display(),
+                "the history can't be continued; trying again. `pintle ctl defrag --purge-history` deletes it, and begins a \
+                 new one"
+            );
+        }
+        if stop.run_until_cancelled(sleep(pause)).await.is_none() {
+            return End::Stopped;
+        }
+    }
+}
+
 async fn archive(
+    (archive, key): (Archive, String),
     directory: &Path,
     storage: &Arc<dyn Storage>,
     limits: HistoryLimits,
     spare_bytes: &SpareBytes,
     stop: &CancellationToken,
 ) -> Result<End> {
-    let own_directory = directory.to_owned();
-    let (archive, key) = blocking(move || open(&own_directory)).await?;
     tracing::info!(retention = ?limits.retention, max_bytes = limits.max_bytes, "keeping history for undo");
 
     let settings = Settings {
