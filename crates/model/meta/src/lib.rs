@@ -3,6 +3,7 @@
 //! This crate does not use tokio, HTTP, storage or clocks, and it names no kind of object.
 
 pub mod base64;
+pub mod evaluation;
 pub mod field;
 mod go_quote;
 pub mod group;

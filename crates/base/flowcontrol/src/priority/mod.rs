@@ -78,8 +78,6 @@ pub struct Request<'a> {
     pub path: &'a str,
     /// Whether the path is that of a resource.
     pub is_resource: bool,
-    /// Whether that resource is not built in.
-    pub is_custom: bool,
     /// API group.
     pub group: &'a str,
     /// Plural of the resource.

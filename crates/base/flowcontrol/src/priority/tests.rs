@@ -32,7 +32,6 @@ pub(super) fn get(user: &str) -> Request<'_> {
         subresource: "",
         namespace: "shop",
         is_read: true,
-        is_custom: false,
         is_long_running: false,
     }
 }

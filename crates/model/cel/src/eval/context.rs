@@ -3,6 +3,7 @@
 use super::EvalError;
 use crate::check::Patterns;
 use crate::value::{Val, take_parsed_bytes};
+use pintle_meta::evaluation::count_steps;
 use pintle_meta::regexp::{self, OutOfSteps};
 use pintle_meta::{KubernetesVersion, Str};
 use std::cell::{Cell, RefCell};
@@ -75,6 +76,7 @@ impl<'a> Context<'a> {
         };
 
         self.steps.set(left);
+        count_steps(steps);
         Ok(())
     }
 

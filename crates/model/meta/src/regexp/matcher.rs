@@ -7,6 +7,7 @@
 use super::class::is_word;
 use super::parse::{Assertion, Repetition};
 use super::{Operation, Program, unicode};
+use crate::evaluation::count_steps;
 use std::cell::LazyCell;
 use std::collections::HashMap;
 use std::ops::Range;
@@ -370,5 +371,6 @@ fn spend(left: &mut u64, steps: usize) -> Result<(), OutOfSteps> {
         return Err(OutOfSteps);
     };
     *left = rest;
+    count_steps(steps as u64);
     Ok(())
 }

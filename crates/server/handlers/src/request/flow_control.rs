@@ -5,6 +5,7 @@
 
 use super::{measure, receive};
 use crate::server::Server;
+use futures_util::FutureExt;
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use http_body::Body as _;
@@ -12,8 +13,12 @@ use pintle_context::Received;
 use pintle_flowcontrol::priority::{Permit, Request, Schema, StreamedResponse};
 use pintle_flowcontrol::{Rejection, RequestUsage};
 use pintle_identity::{UNAUTHENTICATED, User};
+use pintle_meta::Status;
+use pintle_meta::evaluation::{LongEvaluations, NoPlace};
 use pintle_transport::{LongRunning, Response, response};
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -35,7 +40,6 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
         verb: &info.verb,
         path: &info.path,
         is_resource: info.is_resource,
-        is_custom: !info.group.is_empty() && !super::route::is_built_in(&server.borrow_served(), info),
         group: &info.group,
         resource: &info.resource,
         subresource: &info.subresource,
@@ -76,6 +80,20 @@ fn join_heartbeat_round(server: &Server, received: &Received, user: &User) -> Op
 
     let rounds = server.flows.heartbeats.as_ref()?;
     rounds.join(&received.client.last_heartbeat, Instant::now(), received.deadline?)
+}
+
+/// Rejects a request whose patterns or rules take long, while too many others compute. They run before anything is stored.
+pub(super) fn limit_evaluation(
+    places: LongEvaluations,
+    mut work: impl Future<Output = Result<Response, Status>> + Unpin,
+) -> impl Future<Output = Result<Response, Status>> {
+    poll_fn(move |context| {
+        places.run(|| work.poll_unpin(context)).unwrap_or_else(|NoPlace| {
+            let message =
+                "too many requests with expensive patterns or rules are running; please try again later";
+            Poll::Ready(Err(Status::too_many_requests(message, 1)))
+        })
+    })
 }
 
 /// End of the wait for a seat.

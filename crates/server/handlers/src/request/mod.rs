@@ -238,7 +238,8 @@ async fn process(
 
     match usage.flow.get() {
         Some(flow) if needs_thread => {
-            let work = usage.scope(handle(Arc::clone(&server), acting, warnings, permit));
+            let work = Box::pin(handle(Arc::clone(&server), acting, warnings, permit));
+            let work = usage.scope(flow_control::limit_evaluation(server.flows.evaluations.clone(), work));
             threads.spawn(flow, &usage, work.in_current_span()).await
         }
         _ => {

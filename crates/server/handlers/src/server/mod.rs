@@ -22,6 +22,7 @@ use pintle_flowcontrol::cpu::{CpuScheduler, RequestThreads};
 use pintle_flowcontrol::heartbeats::HeartbeatRounds;
 use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_flowcontrol::priority::{FlowControl, Mode};
+use pintle_meta::evaluation::LongEvaluations;
 use pintle_meta::value::STACK_SIZE;
 use pintle_meta::{GroupResource, Status, Value};
 use pintle_resources::{
@@ -186,6 +187,7 @@ pub struct Flows {
     pub cpu: CpuScheduler,
     /// Run the handlers of requests.
     pub threads: RequestThreads,
+    pub(crate) evaluations: LongEvaluations,
     /// Memory that requests and connections may take.
     pub memory: Arc<MemoryBudget>,
     /// What clients have cost in the last minutes.
@@ -204,10 +206,12 @@ impl Flows {
         };
 
         let memory = Arc::default();
+        let threads = RequestThreads::for_current_runtime(STACK_SIZE, Arc::clone(&memory));
         Flows {
             priority: FlowControl::new(mode),
             cpu: CpuScheduler::for_current_runtime(),
-            threads: RequestThreads::for_current_runtime(STACK_SIZE, Arc::clone(&memory)),
+            evaluations: LongEvaluations::new(threads.long_evaluations_max()),
+            threads,
             memory,
             accounts: Accounts::default(),
             heartbeats: limits.batch_node_heartbeats.then(HeartbeatRounds::default),

@@ -236,12 +236,11 @@ fn operations_of_a_flow_take_turns_and_one_that_may_not_run_keeps_its_order() {
     let account = CpuAccount::default();
     let mut queue = FairQueue::new();
     for (operation, rank) in [(1, 1), (1, 2), (2, 3), (2, 4), (3, 5), (3, 6)] {
-        let ticket =
-            queue.ticket(Lane::Short, rank).for_operation(Operation { hash: operation, is_custom: false });
+        let ticket = queue.ticket(Lane::Short, rank).for_operation(Operation(operation));
         queue.insert(&account, 10, ticket, rank);
     }
 
-    let is_not_second = |_: &CpuAccount, operation: Operation| operation.hash != 2;
+    let is_not_second = |_: &CpuAccount, operation| operation != Operation(2);
     assert_eq!(queue.next_batch(SLICE, is_not_second), [1, 5, 2, 6]);
     assert!(!queue.has_waiter(is_not_second));
     assert_eq!(queue.next_batch(SLICE, |_, _| true), [3, 4]);

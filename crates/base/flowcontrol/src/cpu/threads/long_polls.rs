@@ -47,10 +47,7 @@ impl LongPolls {
             return false;
         }
 
-        // Users can define any number of costly resources. Leases and Pods must not wait for those.
-        let threads_per_worker =
-            if operation.is_custom { THREADS_PER_WORKER - 1 } else { THREADS_PER_WORKER };
-        let free = (threads_per_worker * self.workers).saturating_sub(self.len());
+        let free = THREADS_PER_WORKER * self.workers - self.len();
         if free <= self.workers && self.requests.iter().any(|request| request.operation() == operation) {
             return false;
         }

@@ -106,6 +106,11 @@ impl RequestThreads {
         self.0.runtime.runtime_flavor() == RuntimeFlavor::MultiThread
     }
 
+    /// How many threads may compute for seconds. It is more than one flow can get, and leaves some for all other work.
+    pub fn long_evaluations_max(&self) -> usize {
+        (long_polls::THREADS_PER_WORKER / 2 + 1) * self.0.active_max
+    }
+
     /// Starts `work` in the turns of `flow`. The result has its output, or continues its panic. Dropping the result
     /// cancels the work as soon as its current poll has ended.
     pub fn spawn<F>(

@@ -14,8 +14,6 @@ use tokio::task::coop::consume_budget;
 use tokio::time::{advance, sleep, timeout};
 
 const HANG_TIMEOUT: Duration = Duration::from_secs(120);
-/// Operations from this number on are those of custom resources.
-const FIRST_CUSTOM: u64 = 1000;
 
 fn threads() -> RequestThreads {
     RequestThreads::for_current_runtime(1 << 20, Arc::default())
@@ -43,7 +41,7 @@ fn long_poll(
     operation: u64,
 ) -> LongPoll<impl Future<Output = ()> + use<>> {
     let usage = Arc::<RequestUsage>::default();
-    usage.operation.set(Operation { hash: operation, is_custom: operation >= FIRST_CUSTOM }).unwrap();
+    usage.operation.set(Operation(operation)).unwrap();
 
     let (begun, has_begun) = oneshot::channel();
     let (end, ended) = sync_channel(1);
@@ -116,19 +114,6 @@ async fn threads_are_bounded_for_one_operation_for_one_flow_and_in_total() {
     assert_eq!(concurrent_long_polls(40, 1, THREADS_PER_WORKER - 1).await, THREADS_PER_WORKER - 1);
     assert_eq!(concurrent_long_polls(40, 2, THREADS_PER_WORKER - 1).await, THREADS_PER_WORKER - 1);
     assert_eq!(concurrent_long_polls(40, 40, THREADS_PER_WORKER).await, THREADS_PER_WORKER);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn custom_resources_of_many_flows_do_not_stop_built_in_ones() {
-    let threads = threads();
-    let start = |number: u64| long_poll(&threads, &flow(&number.to_string()), FIRST_CUSTOM + number);
-    let mut polls: Vec<_> = (0..40).map(start).collect();
-    for poll in &mut polls[..THREADS_PER_WORKER - 1] {
-        begin(poll).await;
-    }
-
-    request(&threads, &flow("other"), async { sleep(20 * LONG_POLL).await }).await;
-    JoinSet::from_iter(polls.into_iter().map(end)).join_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -12,6 +12,7 @@ use super::defaults::{TooManyDefaults, too_many_defaults};
 use super::format::Format;
 use super::schema::{Constraints, SchemaType, Structural};
 use crate::validation::{ErrorList, FieldValue, error_size};
+use pintle_meta::evaluation::count_steps;
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, KubernetesVersion, UngatedChange, Value};
 use std::collections::HashSet;
@@ -215,6 +216,7 @@ impl<'a> Validator<'a> {
 
     /// Counts checks; false if there were too many.
     fn count(&mut self, checks: u64) -> bool {
+        count_steps(checks.saturating_mul(scalars::STEPS_PER_CHECK));
         self.checks_left = self.checks_left.saturating_sub(checks);
         self.checks_left > 0
     }

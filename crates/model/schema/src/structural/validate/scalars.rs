@@ -14,7 +14,7 @@ const TEXT_PER_CHECK: usize = 64;
 const FORMATTED_PER_CHECK: usize = 4;
 
 /// Steps of a search with a pattern that cost as much as one check.
-const STEPS_PER_CHECK: u64 = 16;
+pub(super) const STEPS_PER_CHECK: u64 = 16;
 
 impl<'a> Validator<'a> {
     /// Upstream: validation/validate.typeValidator.Validate

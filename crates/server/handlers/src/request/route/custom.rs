@@ -57,7 +57,7 @@ pub(super) async fn check_placement(server: &Server, endpoint: &ResourceEndpoint
 }
 
 /// Whether only built-in resources can have this group and version.
-pub(crate) fn is_built_in(served: &ServedResources, info: &RequestInfo) -> bool {
+pub(super) fn is_built_in(served: &ServedResources, info: &RequestInfo) -> bool {
     served
         .group(&info.group)
         .and_then(|group| group.version(&info.version))

@@ -29,8 +29,6 @@ mod version;
 
 pub use version::build_info;
 
-pub(super) use custom::is_built_in;
-
 use super::respond::asks_for_plain_object;
 use super::{read, write};
 use crate::server::Server;
@@ -74,7 +72,7 @@ pub(super) fn is_plain_read(server: &Server, received: &Received) -> bool {
     has_small_steps
         && info.subresource.is_empty()
         && asks_for_plain_object(&received.head)
-        && is_built_in(&server.borrow_served(), info)
+        && custom::is_built_in(&server.borrow_served(), info)
 }
 
 /// Responds to an authorized request.
