@@ -2,7 +2,7 @@
 #
 #   ca.crt                          CA of the API servers' certificates
 #   monitoring.crt, monitoring.key  client certificate of the group system:monitoring, which may read metrics;
-#                                   certificates.sh creates it
+#                                   `pintle init` creates it
 #   rules.yaml                      from this directory
 global:
   scrape_interval: 30s

@@ -232,6 +232,20 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#a-client-gets-401
           description: A client of {{ $labels.instance }} uses a certificate that expires within a day.
 
+      - alert: PintleCertificateExpiring
+        expr: |
+          (
+            pintle_certificate_expiration_timestamp_seconds{job="apiserver"}
+            or pintle_certificate_expiration_timestamp_seconds{job="etcd"}
+            or pintle_certificate_expiration_timestamp_seconds{job="archive"}
+          ) - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate or CA of a server expires within 30 days.
+          runbook_url: docs/operations/troubleshooting.md#a-certificate-expires
+          description: >-
+            {{ $labels.subject }} in {{ $labels.file }} of {{ $labels.instance }} has {{ $value | humanizeDuration }} left.
+
       - alert: PintleRevocationListNotLoaded
         expr: (pintle_crl_reload_failed{job="apiserver"} or pintle_crl_reload_failed{job="etcd"}) == 1
         for: 5m

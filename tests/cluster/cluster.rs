@@ -105,6 +105,12 @@ impl Cluster {
         join_all(self.nodes.iter().map(|node| import_images(node, &images))).await;
     }
 
+    /// Connects the hosts, and starts systemd on each node.
+    pub(crate) async fn start_empty(&self) {
+        self.start_network().await;
+        join_all(self.nodes.iter().map(Host::start_systemd)).await;
+    }
+
     async fn start_network(&self) {
         self.gateway.run("start-gateway").await;
 

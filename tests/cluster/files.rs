@@ -160,3 +160,9 @@ async fn run(command: &mut Command, help: &str) -> Fallible<()> {
     };
     Err(format!("{:?} failed: {}\nhelp: {help}", command.as_std(), reason.trim_end()).into())
 }
+
+/// Copies a program of this machine to `/shared` of the running hosts.
+pub(crate) fn share(program: &Path) {
+    let copy = directory().join("hosts/gateway/shared").join(program.file_name().unwrap());
+    fs::copy(program, copy).unwrap_or_else(|error| panic!("can't copy {}: {error}", program.display()));
+}

@@ -107,6 +107,12 @@ impl Host {
         RunningProgram::start(bash)
     }
 
+    /// Starts systemd, and puts `pintle` on the path, as a download would.
+    pub(crate) async fn start_systemd(&self) {
+        self.run("start-systemd; ln --force --symbolic /opt/pintle/pintle /usr/local/bin/pintle").await;
+        self.until("systemctl daemon-reload").await;
+    }
+
     pub(crate) async fn write(&self, path: &str, text: &str) {
         self.run(&format!("cat >{path} <<'END_OF_FILE'\n{text}\nEND_OF_FILE")).await;
     }

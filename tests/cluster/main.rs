@@ -16,6 +16,7 @@ mod host;
 mod old_deletion;
 mod progress;
 mod scenarios;
+mod verification;
 mod workload;
 
 use clap::{Parser, ValueEnum, value_parser};
@@ -85,7 +86,8 @@ async fn up(args: &UpArgs) -> Fallible<ExitCode> {
     let files = Files::prepare(&args.programs).await?;
     let cluster = Cluster::boot(&files, args.topology())?;
 
-    if passes(&cluster, cluster.create()).await {
+    let start = async { if args.empty { cluster.start_empty().await } else { cluster.create().await } };
+    if passes(&cluster, start).await {
         keep_running(&cluster).await;
     }
     Ok(ExitCode::FAILURE)
@@ -168,6 +170,9 @@ impl TestArgs {
 
 #[derive(clap::Args)]
 pub(crate) struct UpArgs {
+    /// Start only the network and systemd, to try `pintle install`
+    #[arg(long)]
+    empty: bool,
     /// Number of control plane nodes, which also run Pods: 1 to 3
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u8).range(1..=3))]
     control_planes: u8,

@@ -5,7 +5,7 @@
 //!     \-> apiserver <-- flags, options ----+--> server --> backend
 //!     \-> storage
 //!     \-> preflight, envtest
-//!     \-> ctl, encryption, history, revert, top, trace, undelete    in `pintle-tools`
+//!     \-> ctl, init, install, history, top and other tools    in `pintle-tools`
 //! ```
 #![deny(
     clippy::print_stdout,
@@ -41,7 +41,7 @@ use cli::CliCommand;
 use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::terminal;
-use pintle_tools::{ctl, encryption, history, revert, top, trace, undelete};
+use pintle_tools::{ctl, encryption, history, init, install, revert, top, trace, undelete};
 use std::process::ExitCode;
 
 pub use dev::in_process::{InProcess, serve_in_process};
@@ -68,6 +68,8 @@ fn run(command: CliCommand) -> Result<(), Failure> {
     match command {
         CliCommand::Print(text) => terminal::print(&text),
         CliCommand::Dev(args) => dev::run(&args),
+        CliCommand::Init(args) => init::run(&args),
+        CliCommand::Install(args) => install::run(&args),
         CliCommand::Envtest(args) => envtest::run(&args),
         CliCommand::Apiserver(flags) => apiserver::run(&flags),
         CliCommand::Preflight(args) => preflight::run(&args),

@@ -39,6 +39,8 @@ cat ca.crt >>team.crt
 touch index
 openssl ca -config conf -cert ca.crt -keyfile ca.key -revoke alice.crt -crl_reason keyCompromise
 openssl ca -config conf -cert ca.crt -keyfile ca.key -gencrl | openssl crl -outform DER -out crl.pem
+# As a template would.
+echo >>crl.pem
 "#;
 
 async fn shell(pki: &Directory, script: &str) -> program::ProgramOutput {

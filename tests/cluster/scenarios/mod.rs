@@ -3,7 +3,9 @@
 mod chart;
 mod chart_upgrade;
 mod high_availability;
+mod install;
 mod migration;
+mod names;
 mod pods;
 mod restore;
 mod systemd;
@@ -37,6 +39,10 @@ pub(crate) enum Scenario {
     ChartUpgradeFromFirst,
     /// From empty hosts to a cluster, with Pintle under systemd
     Systemd,
+    /// pintle init and install: certificates are renewed and machines replaced, under load
+    Install,
+    /// Members with DNS names and IPv6 change their addresses, under load
+    Names,
 }
 
 impl Scenario {
@@ -45,7 +51,7 @@ impl Scenario {
             Scenario::Pods | Scenario::Undelete => {
                 Topology { control_planes: 1, workers: 0, implementation: Pintle }
             }
-            Scenario::HighAvailability | Scenario::Restore => {
+            Scenario::HighAvailability | Scenario::Restore | Scenario::Names => {
                 Topology { control_planes: 3, workers: 0, implementation: Pintle }
             }
             Scenario::Migration | Scenario::Versions => {
@@ -54,6 +60,7 @@ impl Scenario {
             Scenario::Chart | Scenario::ChartUpgrade | Scenario::ChartUpgradeFromFirst => {
                 Topology { control_planes: 1, workers: 2, implementation: Pintle }
             }
+            Scenario::Install => Topology { control_planes: 4, workers: 0, implementation: Pintle },
             Scenario::Systemd => Topology { control_planes: 1, workers: 1, implementation: Pintle },
         }
     }
@@ -62,6 +69,7 @@ impl Scenario {
     pub(crate) async fn run(self, cluster: &Cluster) {
         match self {
             Scenario::Systemd => cluster.prepare_nodes().await,
+            Scenario::Install | Scenario::Names => cluster.start_empty().await,
             _ => cluster.create().await,
         }
 
@@ -77,6 +85,8 @@ impl Scenario {
             Scenario::ChartUpgradeFromFirst => {
                 chart_upgrade::run(cluster, chart_upgrade::FIRST_VERSION).await
             }
+            Scenario::Install => install::run(cluster).await,
+            Scenario::Names => names::run(cluster).await,
             Scenario::Systemd => systemd::run(cluster).await,
         }
     }

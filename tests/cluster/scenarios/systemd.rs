@@ -25,7 +25,7 @@ pub(super) async fn run(cluster: &Cluster) {
     let second = &cluster.nodes[1];
 
     prepare_node(first, "10.244.0.0/24").await;
-    install_pintle(first).await;
+    first.start_systemd().await;
     start_pintle(first, cluster.version_of_components().await).await;
     start_kubernetes(first).await;
     run_pod(first).await;
@@ -47,35 +47,21 @@ async fn prepare_node(node: &Host, subnet: &str) {
     node.run(&manual::replace(&bridge, "10.244.0.0/24", subnet)).await;
 }
 
-async fn install_pintle(node: &Host) {
-    step("Installing Pintle and its certificates");
-    node.run("start-systemd").await;
-    node.until("systemctl daemon-reload").await;
-
-    // With this, the home directory has the layout of the archive.
-    node.run("mkdir bin; ln -s /opt/pintle/pintle bin/pintle").await;
-    let [_package, archive] = manual::code_blocks("install/systemd.md", "1. Install the files");
-    node.run(&archive).await;
-
-    let [create, copy] = manual::code_blocks(PAGE, "2. Create the certificates");
-    node.run(&create).await;
-    node.run(&copy).await;
-    assert_eq!(node.run("find /etc/pintle -name '*ca.key' -o -name admin.key").await, "");
-}
-
 async fn start_pintle(node: &Host, version: KubernetesVersion) {
     step("Starting Pintle");
-    let [start] = manual::code_blocks(PAGE, "3. Start Pintle");
+    let [start] = manual::code_blocks(PAGE, "2. Start Pintle");
     let start = manual::replace(&start, "1.36", &version.to_string());
 
-    assert_eq!(node.run(&start).await, "ok");
+    node.run(&start).await;
+    assert_eq!(run_as_admin(node, "kubectl get --raw /readyz").await, "ok");
+    assert_eq!(node.run("find /etc/pintle -name '*ca.key' -o -name admin.key").await, "");
     run_as_admin(node, &has_version("kubectl", version)).await;
     assert_eq!(node.run("ps -C pintle -o user=").await, "pintle\npintle");
 }
 
 async fn start_kubernetes(node: &Host) {
     step("kubeadm init on node-1");
-    let [configure, init] = manual::code_blocks(PAGE, "4. Start the controllers and the kubelet");
+    let [configure, init] = manual::code_blocks(PAGE, "3. Start the controllers and the kubelet");
 
     let version = node.run("kubeadm version --output short").await;
     node.run(&manual::replace(&configure, "v1.36.2", &version)).await;
@@ -91,7 +77,7 @@ async fn start_kubernetes(node: &Host) {
 
 async fn run_pod(node: &Host) {
     step("Running a Pod");
-    let [hello] = manual::code_blocks(PAGE, "5. Run a Pod");
+    let [hello] = manual::code_blocks(PAGE, "4. Run a Pod");
 
     let hello = manual::replace(&hello, "busybox:1.37", "stand-in.test/busybox:1");
     let output = run_as_admin(node, &hello).await;

@@ -31,6 +31,7 @@ tests:
       - {series: 'pintle_crl_number{job="apiserver", instance="a"}', values: 3x30}
       - {series: 'pintle_crl_number{job="apiserver", instance="b"}', values: 3x30}
       - {series: 'pintle_crl_next_update_timestamp_seconds{job="apiserver", instance="a"}', values: 86400x30}
+      - {series: 'pintle_certificate_expiration_timestamp_seconds{job="etcd", instance="a"}', values: 2678400x30}
       - {series: 'up{job="etcd", instance="m"}', values: 1x30}
       - {series: 'etcd_server_has_leader{job="etcd", instance="m"}', values: 1x30}
       # An upgrade changes the leader once or twice.
@@ -92,6 +93,7 @@ tests:
       - {series: 'pintle_crl_number{job="apiserver", instance="a"}', values: 3x30}
       - {series: 'pintle_crl_number{job="apiserver", instance="b"}', values: 2x30}
       - {series: 'pintle_crl_next_update_timestamp_seconds{job="apiserver", instance="a"}', values: 60x30}
+      - {series: 'pintle_certificate_expiration_timestamp_seconds{job="etcd", instance="a"}', values: 2505600x30}
       - {series: 'up{job="etcd", instance="m"}', values: 0x30}
       - {series: 'etcd_server_has_leader{job="etcd", instance="m"}', values: 0x30}
       - {series: 'etcd_server_leader_changes_seen_total{job="etcd", instance="m"}', values: 0+1x30}
@@ -156,6 +158,7 @@ tests:
           - {labels: '{alertname="PintleApiserverMemoryNearLimit"}', value: 1}
           - {labels: '{alertname="PintleWatchLatency"}', value: 1}
           - {labels: '{alertname="PintleClientCertificateExpiring"}', value: 1}
+          - {labels: '{alertname="PintleCertificateExpiring"}', value: 1}
           - {labels: '{alertname="PintleRevocationListNotLoaded"}', value: 1}
           - {labels: '{alertname="PintleRevocationListsDiffer"}', value: 1}
           - {labels: '{alertname="PintleRevocationListExpired"}', value: 1}

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod expressions;
+mod mistakes;
 
 use crate::support::run;
 use cluster::{Cluster, copy_certificates};

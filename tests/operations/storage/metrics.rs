@@ -197,3 +197,29 @@ async fn profiles_are_served_only_with_the_flag() {
     assert_eq!(profile.status, 200);
     assert!(profile.body.starts_with(b"\x1f\x8b"));
 }
+
+#[tokio::test]
+async fn counters_of_leases_and_keys_have_the_meanings_of_etcd() {
+    let directory = Directory::new();
+    let (plan, _member) = start_single(&directory).await;
+    for _ in 0..3 {
+        let granted = plan.ctl("lease grant 600").await.assert_success();
+        let id = granted.split(' ').nth(1).unwrap();
+        for command in ["put key value --lease", "lease keep-alive --once", "lease revoke"] {
+            plan.ctl(&format!("{command} {id}")).await.assert_success();
+        }
+    }
+
+    let scrape = scrape(&plan.clients[0]).await;
+    for name in [
+        "debugging_lease_granted",
+        "debugging_lease_renewed",
+        "debugging_lease_revoked",
+        "mvcc_put",
+        "mvcc_delete",
+    ] {
+        assert_eq!(scrape.get(&format!("etcd_{name}_total")), Some(&3.0), "{name}");
+    }
+    assert_eq!(scrape.get("pintle_storage_leases"), Some(&0.0));
+    assert_eq!(scrape.get("etcd_debugging_mvcc_keys_total"), Some(&0.0));
+}

@@ -7,6 +7,7 @@ mod health;
 mod memory;
 mod metrics;
 mod migration;
+mod network;
 mod repair;
 mod tls;
 mod upgrade;

@@ -2,6 +2,10 @@
 //!
 //! Nothing here sleeps, logs or draws random numbers. Callers add jitter from their own source.
 
+mod log_limit;
+
+pub use log_limit::LogLimit;
+
 use std::time::Duration;
 use tokio::time::Instant;
 

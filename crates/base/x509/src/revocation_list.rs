@@ -216,7 +216,14 @@ impl RevocationFile {
     /// If it has no list, or a part of it is damaged.
     pub fn parse(bytes: &[u8]) -> Result<RevocationFile, Error> {
         if matches!(bytes, [0x30, 0x81..=0x84, ..] | [0x30, _, 0x30, ..]) {
-            let lists = vec![RevocationList::parse(bytes)?];
+            // A template may add a line break. Anything else may be a second list, which must not be ignored.
+            let list = Reader::new(bytes, Rules::Tolerant).element(SEQUENCE).ok_or(MALFORMED)?.whole;
+            let is_padding = |byte: &u8| byte.is_ascii_whitespace() || *byte == 0;
+            if !bytes[list.len()..].iter().all(is_padding) {
+                return Err("x509: trailing data".into());
+            }
+
+            let lists = vec![RevocationList::parse(list)?];
             return Ok(RevocationFile { lists, certificates: Vec::new(), is_der: true });
         }
 

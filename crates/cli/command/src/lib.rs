@@ -9,6 +9,7 @@ pub mod failure;
 pub mod glob;
 pub mod go_syntax;
 pub mod initial_cluster;
+pub mod kubeconfig;
 pub mod pki;
 pub mod runtime;
 pub mod signals;

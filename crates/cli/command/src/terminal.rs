@@ -108,6 +108,13 @@ pub fn progress_bar(template: &'static str, message: &'static str, total: u64) -
     bar.with_message(message).with_finish(ProgressFinish::AndClear)
 }
 
+/// Shows work of an unknown length, until the result is dropped.
+pub fn spinner(message: &'static str) -> ProgressBar {
+    let spinner = progress_bar("{spinner} {msg} {elapsed}", message, 0);
+    spinner.enable_steady_tick(std::time::Duration::from_millis(200));
+    spinner
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -29,7 +29,7 @@ const FETCH: FetchOptions =
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b':');
 
 /// Flags that choose the API server and the credentials.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct KubeconfigArgs {
     /// Path of the kubeconfig file; $KUBECONFIG or ~/.kube/config if not set
     #[arg(long, global = true, value_name = "FILE")]

@@ -28,12 +28,15 @@ impl Apiserver {
     /// # Errors
     /// If the kubeconfig is invalid or verifies no certificates, or if no server is found.
     pub async fn all(kubeconfig: &Path, named: &[String]) -> Result<Vec<Apiserver>, Failure> {
-        let entry = ApiClient::of_kubeconfig(kubeconfig).map_err(failed)?;
+        Apiserver::behind(&ApiClient::of_kubeconfig(kubeconfig).map_err(failed)?, named).await
+    }
 
+    /// Like [`all`](Self::all), with the credentials of a client.
+    pub(crate) async fn behind(entry: &ApiClient, named: &[String]) -> Result<Vec<Apiserver>, Failure> {
         let mut urls = named.to_vec();
         let mut certificate_name = None;
         if urls.is_empty() {
-            urls = endpoints(&entry).await.map_err(failed)?;
+            urls = endpoints(entry).await.map_err(failed)?;
             certificate_name = Some(SERVICE_NAME);
         }
         urls.iter().map(|url| entry.of_peer(url, certificate_name).map(Apiserver).map_err(failed)).collect()

@@ -6,11 +6,10 @@ use crate::discovery::Discovery;
 use crate::manifests::Manifest;
 use clap::Args;
 use http::StatusCode;
-use indicatif::ProgressBar;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_archive::{Archive, TimeError, Timestamp};
 use pintle_command::failure::{Failure, failed};
-use pintle_command::terminal::{printable, progress_bar};
+use pintle_command::terminal::{printable, spinner};
 use pintle_encryption::Encryption;
 use pintle_history::ArchivedHistory;
 use pintle_meta::value::parse;
@@ -27,7 +26,6 @@ const ATTEMPTS_MAX: usize = 15;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest wait for an archiver to write the current revision of the cluster.
 const CATCH_UP_MAX: Duration = Duration::from_secs(15);
-const SPINNER_INTERVAL: Duration = Duration::from_millis(200);
 /// What stays readable in the audit log.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 const ARCHIVE_HEADING: &str = "Read an archive directly, as with kube-apiserver";
@@ -280,7 +278,7 @@ impl HistoryClient {
             pairs.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ESCAPED))).collect();
         let query = pairs.join("&");
 
-        let _spinner = spinner();
+        let _spinner = spinner("reading history");
         let body = match (&self.archive, &self.api) {
             (Some(archive), _) => {
                 archive.report(&query).await.map_err(|status| failed(printable(&status.message)))?.into()
@@ -387,12 +385,6 @@ pub(crate) async fn get(api: &ApiClient, path: &str) -> Result<Option<Value>, Ap
         Err(ApiError::Status { code: StatusCode::NOT_FOUND, .. }) => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-fn spinner() -> ProgressBar {
-    let spinner = progress_bar("{spinner} {msg} {elapsed}", "reading history", 0);
-    spinner.enable_steady_tick(SPINNER_INTERVAL);
-    spinner
 }
 
 fn with_help(error: ApiError) -> Failure {

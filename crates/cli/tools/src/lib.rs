@@ -2,7 +2,7 @@
 //! `trace`, `undelete` and the `load` of `pintle dev` of its API servers. Each command has its arguments, its examples and
 //! `run`; `pintle` parses the command line, and calls it.
 //!
-//! It starts no server, and does not know their flags.
+//! `init` and `install` set up the machines of a cluster. No command runs a server in its own process.
 #![deny(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -18,10 +18,13 @@ pub mod manifests;
 pub mod top;
 pub mod trace;
 
+pub use setup::{init, install};
 pub use undo::{revert, undelete};
 
 mod api_client;
 mod archive_key;
 mod discovery;
 mod history_client;
+mod page_client;
+mod setup;
 mod undo;

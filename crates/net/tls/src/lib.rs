@@ -5,6 +5,7 @@
 //! certificate  certificate_file        certificates of peers and of files
 //! verify  names                        verification of chains
 //! pem  reload                          PEM text, and values that are reloaded when their files change
+//! expiry                               all certificates that the process has loaded
 //! key_pair                             certificates with private keys
 //! server  protocol                     servers, and their certificates for single names
 //! client_verifier                      verification of their clients
@@ -19,6 +20,8 @@ mod certificate_file;
 mod client;
 mod client_trust;
 mod client_verifier;
+mod expiry;
+mod failed_handshake;
 mod handshake;
 mod invalid_certificate;
 mod key_pair;
@@ -34,6 +37,8 @@ mod verify;
 pub use certificate::{Certificate, Purpose};
 pub use client::{ClientFiles, ClientTls, DefaultTrust, FirstBytes, Stream};
 pub use client_verifier::{AllowedClients, ClientAuth};
+pub use expiry::{EXPIRY_METRIC, LoadedCertificate, loaded_certificates, reload_all};
+pub use failed_handshake::log_failed_handshake;
 pub use invalid_certificate::{InvalidCertificate, TrustError, tls_error_text};
 pub use pem::Pem;
 pub use pintle_x509::Subject;

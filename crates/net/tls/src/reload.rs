@@ -1,6 +1,8 @@
 //! Values that are reloaded when their files change.
 
+use crate::expiry::{self, CertificateSource, LoadedCertificate};
 use crate::{Pem, TlsError};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;
@@ -27,6 +29,7 @@ pub(crate) struct Reloaded<T> {
 
 struct State<T> {
     contents: Vec<Vec<u8>>,
+    certificates: Vec<LoadedCertificate>,
     value: Arc<T>,
     /// Number of times that the value was replaced.
     generation: u64,
@@ -43,13 +46,17 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     ) -> Result<Arc<Reloaded<T>>, TlsError> {
         let contents = read(&sources)?;
         let value = Arc::new(parse(&contents)?);
-        let state = State { contents, value, generation: 0, read: Instant::now(), failure: None };
-        Ok(Arc::new(Reloaded {
+        let certificates = certificates_in(&sources, &contents);
+        let state =
+            State { contents, certificates, value, generation: 0, read: Instant::now(), failure: None };
+        let reloaded = Arc::new(Reloaded {
             sources,
             parse: Box::new(parse),
             state: Mutex::new(state),
             reading: Arc::new(Semaphore::new(1)),
-        }))
+        });
+        expiry::register(Arc::<Self>::downgrade(&reloaded));
+        Ok(reloaded)
     }
 
     /// The last value, without reading the files.
@@ -114,13 +121,14 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
                 return Ok(None);
             }
             let value = Arc::new((self.parse)(&contents)?);
-            Ok(Some((contents, value)))
+            Ok(Some((certificates_in(&self.sources, &contents), contents, value)))
         });
 
         let mut state = self.state.lock();
         match loaded {
             Ok(None) => state.failure = None,
-            Ok(Some((contents, value))) => {
+            Ok(Some((certificates, contents, value))) => {
+                state.certificates = certificates;
                 state.failure = None;
                 state.contents = contents;
                 state.value = value;
@@ -136,6 +144,18 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     }
 }
 
+impl<T: Send + Sync + 'static> CertificateSource for Reloaded<T> {
+    fn certificates(&self) -> Vec<LoadedCertificate> {
+        self.state.lock().certificates.clone()
+    }
+
+    fn refresh(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            self.current().await;
+        })
+    }
+}
+
 impl<T> fmt::Debug for Reloaded<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reloaded").field("sources", &self.sources).finish_non_exhaustive()
@@ -144,4 +164,8 @@ impl<T> fmt::Debug for Reloaded<T> {
 
 fn read(sources: &[Pem]) -> Result<Vec<Vec<u8>>, TlsError> {
     sources.iter().map(Pem::read).collect()
+}
+
+fn certificates_in(sources: &[Pem], contents: &[Vec<u8>]) -> Vec<LoadedCertificate> {
+    sources.iter().zip(contents).flat_map(|(source, text)| LoadedCertificate::all_in(source, text)).collect()
 }

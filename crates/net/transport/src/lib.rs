@@ -15,7 +15,7 @@ mod webhook_client;
 pub use grpc::{GrpcClient, code_name};
 pub use http_client::{
     AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, SendError,
-    UnreadableBody, authority, clean_path, innermost_error, is_proxyable, lookup_host,
+    UnreadableBody, authority, clean_path, innermost_error, is_proxyable,
 };
 pub use kubeconfig::{
     ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError, KubeconfigUsers,

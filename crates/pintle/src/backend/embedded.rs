@@ -136,7 +136,8 @@ impl EmbeddedNode {
         let directory = builder.tempdir_in("/dev/shm").or_else(|_| builder.tempdir());
         let directory = directory.map_err(|error| Failure::Other(error.to_string()))?;
 
-        let url = self.serve(&format!("unix://{}", directory.path().join(SOCKET).display()), None).await?;
+        let url =
+            self.serve(&format!("unix://{}", directory.path().join(SOCKET).display()), &[], None).await?;
         tracing::warn!(
             "to save a backup of the embedded storage, run `pintle ctl --endpoints {url} snapshot save FILE`"
         );
@@ -170,10 +171,10 @@ impl EmbeddedNode {
 
         let mut urls = Vec::new();
         if let Some(socket) = socket(&self.directory) {
-            self.serve(&socket, None).await?;
+            self.serve(&socket, &[], None).await?;
         }
         for url in &config.client_urls {
-            urls.push(self.serve(url, tls.clone()).await?);
+            urls.push(self.serve(url, &config.client_urls, tls.clone()).await?);
         }
 
         let node = self.node.clone();
@@ -182,9 +183,9 @@ impl EmbeddedNode {
         Ok(())
     }
 
-    /// Serves the etcd API on a URL. Returns the URL with the actual port.
-    async fn serve(&self, url: &str, tls: Option<ServerTls>) -> Result<String, Failure> {
-        let listener = Listener::bind(url).await;
+    /// Serves the etcd API on one of `all` URLs. Returns the URL with the actual port.
+    async fn serve(&self, url: &str, all: &[String], tls: Option<ServerTls>) -> Result<String, Failure> {
+        let listener = Listener::bind_among(url, all).await;
         let listener = listener.map_err(|error| Failure::with_help(error, URLS_HELP))?;
         let url = listener.url.clone();
         tracing::debug!(%url, "serving the etcd API of the embedded storage");

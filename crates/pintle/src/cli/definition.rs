@@ -14,6 +14,8 @@ use console::Term;
 use pintle_tools::ctl::{self, CtlArgs};
 use pintle_tools::encryption::{self, EncryptionArgs};
 use pintle_tools::history::{self, HistoryArgs};
+use pintle_tools::init::{self, InitArgs};
+use pintle_tools::install::{self, InstallArgs};
 use pintle_tools::revert::{self, RevertArgs};
 use pintle_tools::top::{self, TopArgs};
 use pintle_tools::trace::{self, TraceArgs};
@@ -29,6 +31,7 @@ const EXAMPLES: &str = "\
 Examples:
   pintle dev
   pintle dev --nodes 3 --apiservers 2
+  pintle init 10.0.0.1 10.0.0.2 10.0.0.3
   pintle apiserver --embedded-storage=/var/lib/pintle \\
       --client-ca-file=ca.crt --authorization-mode=RBAC
   pintle storage --data-dir /var/lib/pintle
@@ -49,7 +52,7 @@ pub(super) fn command(flags: &FlagTable) -> Command {
         .subcommands(subcommands(flags))
 }
 
-fn subcommands(flags: &FlagTable) -> [Command; 14] {
+fn subcommands(flags: &FlagTable) -> [Command; 16] {
     [
         subcommand::<DevArgs>("dev")
             .about("Run a development server with generated certificates and kubeconfig")
@@ -57,6 +60,12 @@ fn subcommands(flags: &FlagTable) -> [Command; 14] {
         subcommand::<EnvtestArgs>("envtest")
             .about("Create a directory for KUBEBUILDER_ASSETS, with which envtest runs Pintle, and print its path")
             .after_help(envtest::EXAMPLES),
+        subcommand::<InitArgs>("init")
+            .about("Create or renew the certificates and settings of a control plane, with one bundle for each machine")
+            .after_help(init::EXAMPLES),
+        subcommand::<InstallArgs>("install")
+            .about("Set up this machine from its bundle, and start its services with systemd")
+            .after_help(install::EXAMPLES),
         short_help::with_only(short_help::APISERVER, flags::command(flags)),
         subcommand::<PreflightArgs>("preflight")
             .about(
@@ -65,6 +74,7 @@ fn subcommands(flags: &FlagTable) -> [Command; 14] {
             .after_help(preflight::EXAMPLES),
         short_help::with_only(short_help::STORAGE, storage_command()),
         subcommand::<CtlArgs>("ctl")
+            .args_override_self(true)
             .about(
                 "Administer a storage cluster, its keys and its files, with commands of etcdctl and etcdutl",
             )

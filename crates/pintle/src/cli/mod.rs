@@ -3,6 +3,8 @@
 mod completion;
 mod definition;
 #[cfg(test)]
+mod etcdctl_tests;
+#[cfg(test)]
 mod man_page;
 #[cfg(test)]
 mod reference;
@@ -26,6 +28,8 @@ use pintle_raftstore::node::ETCD_VERSION;
 use pintle_tools::ctl::{self, CtlArgs};
 use pintle_tools::encryption::EncryptionArgs;
 use pintle_tools::history::HistoryArgs;
+use pintle_tools::init::InitArgs;
+use pintle_tools::install::InstallArgs;
 use pintle_tools::revert::RevertArgs;
 use pintle_tools::top::TopArgs;
 use pintle_tools::trace::TraceArgs;
@@ -40,6 +44,10 @@ pub(crate) enum CliCommand {
     Print(String),
     /// `pintle dev`.
     Dev(DevArgs),
+    /// `pintle init`.
+    Init(Box<InitArgs>),
+    /// `pintle install`.
+    Install(InstallArgs),
     /// `pintle envtest`.
     Envtest(EnvtestArgs),
     /// `pintle apiserver`, or `kube-apiserver`.
@@ -114,7 +122,9 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
         }
         Some("ctl") => {
             let ctl = program.find_subcommand("ctl").expect("the program has this command");
-            words = ctl::without_values(ctl, &words);
+            let normalized = ctl::normalize(ctl, &words[2..])?;
+            words.truncate(2);
+            words.extend(normalized);
         }
         _ => {}
     }
@@ -142,6 +152,8 @@ fn of_matches(
 ) -> Result<CliCommand, Failure> {
     Ok(match matches.subcommand() {
         Some(("dev", matches)) => CliCommand::Dev(args(matches)?),
+        Some(("init", matches)) => CliCommand::Init(Box::new(args(matches)?)),
+        Some(("install", matches)) => CliCommand::Install(args(matches)?),
         Some(("envtest", matches)) => CliCommand::Envtest(args(matches)?),
         Some(("apiserver", matches)) => apiserver(FlagValues::read(flags, matches)?)?,
         Some(("preflight", matches)) => CliCommand::Preflight(args(matches)?),

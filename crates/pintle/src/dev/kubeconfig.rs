@@ -4,8 +4,8 @@
 use super::credentials::Credentials;
 use super::data_dir::DataDir;
 use pintle_command::failure::Failure;
+use pintle_command::kubeconfig::text;
 use pintle_command::pki::{make_directory, write_atomically};
-use pintle_meta::base64;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -73,55 +73,6 @@ pub(super) fn copy(own: &Path, path: &Path) -> Result<PathBuf, Failure> {
     Ok(path)
 }
 
-fn text(
-    servers: &[(String, SocketAddr)],
-    authority: &[u8],
-    user: &str,
-    certificate: &[u8],
-    key: &[u8],
-) -> String {
-    let [authority, certificate, key] = [authority, certificate, key].map(base64::encode);
-    let current = servers.first().map_or("", |(name, _)| name.as_str());
-
-    let mut clusters = String::new();
-    let mut contexts = String::new();
-    for (name, server) in servers {
-        clusters.push_str(&format!(
-            "\
-- name: {name}
-  cluster:
-    server: https://{server}
-    certificate-authority-data: {authority}
-"
-        ));
-        contexts.push_str(&format!(
-            "\
-- name: {name}
-  context:
-    cluster: {name}
-    user: {user}
-"
-        ));
-    }
-
-    format!(
-        "\
-apiVersion: v1
-kind: Config
-clusters:
-{clusters}\
-users:
-- name: {user}
-  user:
-    client-certificate-data: {certificate}
-    client-key-data: {key}
-contexts:
-{contexts}\
-current-context: {current}
-"
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -137,7 +88,7 @@ mod tests {
     #[test]
     fn kubectl_reads_the_kubeconfig() {
         let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
-        let servers = [("pintle", "[::1]:7443"), ("other", "127.0.0.1:7444")]
+        let servers: [(String, SocketAddr); 2] = [("pintle", "[::1]:7443"), ("other", "127.0.0.1:7444")]
             .map(|(name, address)| (name.to_owned(), address.parse().unwrap()));
         fs::write(&path, text(&servers, b"authority", "kubernetes-admin", b"certificate", b"key")).unwrap();
 

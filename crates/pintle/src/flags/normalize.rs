@@ -55,6 +55,8 @@ fn long_flag<'a>(flags: &'a FlagTable, word: &'a str) -> Result<(&'a Flag, Optio
 
     let (name, value) = body.split_once('=').map_or((body, None), |(name, value)| (name, Some(value)));
     let name = name.replace('_', "-");
+    // kube-apiserver still accepts this former name.
+    let name = name.replace("audit-webhook-batch-initial-backoff", "audit-webhook-initial-backoff");
     match flags.find(&name) {
         Some(flag) => Ok((flag, value)),
         None => Err(FlagError::Unknown(name)),

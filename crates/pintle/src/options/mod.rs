@@ -16,6 +16,7 @@ pub(crate) mod kubernetes_version;
 mod log;
 mod membership;
 mod metric_selection;
+mod mistakes;
 mod network;
 mod read;
 mod runtime_config;

@@ -74,6 +74,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         tracing.instance_id = options.membership.server_id();
     }
 
+    warnings.extend(super::mistakes::warnings(flags, &options, version.emulation));
     if errors.0.is_empty() { Ok((options, warnings)) } else { Err(errors) }
 }
 

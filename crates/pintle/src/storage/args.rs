@@ -14,10 +14,10 @@ use pintle_command::initial_cluster::{initial_members, listed_members};
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::log;
 use pintle_raftstore::node::MEMBER_FILE;
-use pintle_raftstore::node::{Options, ResourceLimits};
+use pintle_raftstore::node::{Options, ResourceLimits, parse_peer_url};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Limits;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -63,6 +63,9 @@ pub(crate) struct StorageArgs {
     /// Initial cluster token, part of the cluster and member IDs; prevents interaction between clusters
     #[arg(long, value_name = "TOKEN", default_value = "etcd-cluster")]
     pub(super) initial_cluster_token: String,
+    /// Peer URLs to connect to in place of stored ones, after a majority of the members has moved: OLD=NEW,OLD=NEW
+    #[arg(long, value_name = "PAIRS", value_delimiter = ',')]
+    pub(super) moved_peer_urls: Vec<String>,
     /// Reject reconfiguration requests that would cause quorum loss
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "true",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
@@ -281,6 +284,29 @@ impl StorageArgs {
         members.entry(self.name.clone()).or_insert_with(|| own.clone());
         tracing::warn!(%error, "ignoring --initial-cluster, because the data directory has the members");
         Ok(members)
+    }
+
+    /// The new URLs of `--moved-peer-urls`, by the old ones.
+    pub(super) fn moved_urls(&self) -> Result<HashMap<String, String>, Failure> {
+        let invalid = |reason: String| permanent(format!("--moved-peer-urls: {reason}"));
+        let mut moved = HashMap::new();
+        let mut seen = HashSet::new();
+        for pair in self.moved_peer_urls.iter().filter(|pair| !pair.is_empty()) {
+            let (old, new) = pair
+                .split_once('=')
+                .ok_or_else(|| invalid(format!("{pair:?} is not of the form OLD=NEW")))?;
+            for url in [old, new] {
+                parse_peer_url(url).map_err(|error| invalid(error.to_string()))?;
+                // Otherwise a new URL would be taken for an old one, once it is stored.
+                if !seen.insert(url) {
+                    return Err(invalid(format!(
+                        "{url} is named twice; give each member a URL that no other one had"
+                    )));
+                }
+            }
+            moved.insert(old.to_owned(), new.to_owned());
+        }
+        Ok(moved)
     }
 
     /// Minimum log level.

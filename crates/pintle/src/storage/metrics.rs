@@ -13,12 +13,20 @@ use futures_util::future::{BoxFuture, pending, try_join_all};
 use metrics::Label;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::node::{self, Node};
+use pintle_raftstore::serve::bind_port;
+use pintle_socket::{Callers, Counted, OpenConnections, lookup_host};
 use pintle_telemetry::ScrapeHook;
-use tokio::net::TcpListener;
+use std::io;
+use std::net::SocketAddr;
+use tokio::net::{TcpListener, TcpStream};
 use tonic::service::Routes;
 
 /// Start of the names of the metrics that describe tenants.
 const TENANT_METRICS: &str = "pintle_storage_tenant_";
+
+/// Metrics whose labels are IDs of members.
+const MEMBER_METRICS: [&str; 3] =
+    ["pintle_storage_corrupt", "etcd_network_known_peers", "etcd_network_active_peers"];
 
 /// Exports the metrics of a member, until the result is dropped.
 pub(crate) fn export(node: &Node) -> ScrapeHook {
@@ -47,7 +55,7 @@ fn forget_removed_members(node: &Node) {
     let ids: Vec<String> = members.iter().map(|member| format!("{:x}", member.id)).collect();
 
     let is_member = |label: &Label| ids.iter().any(|id| id == label.value());
-    telemetry::exporter().retain(|key| key.name() != "pintle_storage_corrupt" || key.labels().any(is_member));
+    telemetry::exporter().retain(|key| !MEMBER_METRICS.contains(&key.name()) || key.labels().all(is_member));
 }
 
 /// Gives the exporter the types and help texts of a member's metrics.
@@ -56,12 +64,45 @@ pub(crate) fn describe() {
     health::describe_metrics();
 }
 
-/// Listens on a metrics URL, which must be http://.
+/// Listens on one of `all` metrics URLs, which must be http://.
 ///
 /// # Errors
 /// If the scheme is another one, or the address can't be bound.
-pub(super) async fn bind(url: &str) -> Result<TcpListener, Failure> {
-    TcpListener::bind(address(url)?).await.map_err(|error| failed(format!("{url}: {error}")))
+pub(super) async fn bind(url: &str, all: &[String]) -> Result<MetricsListener, Failure> {
+    let failure = |error: io::Error| failed(format!("{url}: {error}"));
+    let authority = address(url)?.rsplit_once(':');
+    let authority =
+        authority.and_then(|(host, port)| Some((host.trim_matches(['[', ']']), port.parse().ok()?)));
+    let (host, port) = authority.ok_or_else(|| failed(format!("{url}: expected a host and a port")))?;
+
+    let mut listening = Err(io::ErrorKind::AddrNotAvailable.into());
+    for address in lookup_host(host, port).await.map_err(failure)? {
+        listening = listening.or_else(|_: io::Error| bind_port(address, all)?.listen());
+    }
+    Ok(MetricsListener {
+        tcp: listening.map_err(failure)?,
+        callers: Callers::MembersOrProbes(OpenConnections::default()),
+    })
+}
+
+/// A port for metrics and health checks without TLS.
+pub(super) struct MetricsListener {
+    tcp: TcpListener,
+    callers: Callers,
+}
+
+impl axum::serve::Listener for MetricsListener {
+    type Io = Counted<TcpStream>;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (Self::Io, SocketAddr) {
+        let (stream, address) = pintle_socket::accept(&self.tcp, &self.callers).await;
+        (self.callers.count(stream), address)
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.tcp.local_addr()
+    }
 }
 
 /// Host and port of a URL of `--listen-metrics-urls`.
@@ -93,7 +134,7 @@ pub(super) fn secure_pages(node: Node) -> Routes {
 ///
 /// # Errors
 /// Error of the listener.
-pub(super) async fn serve(listener: TcpListener, node: Node) -> Result<(), Failure> {
+pub(super) async fn serve(listener: MetricsListener, node: Node) -> Result<(), Failure> {
     axum::serve(listener, routes(node)).await.map_err(failed)
 }
 
@@ -103,15 +144,16 @@ pub(crate) fn start_for_archiver(urls: Vec<String>) -> BoxFuture<'static, Failur
     telemetry::exporter();
 
     Box::pin(async move {
-        match try_join_all(urls.into_iter().map(serve_only_metrics)).await {
+        let _certificates = telemetry::watch_certificates();
+        match try_join_all(urls.iter().map(|url| serve_only_metrics(url, &urls))).await {
             Ok(_) => pending().await,
             Err(failure) => failure,
         }
     })
 }
 
-async fn serve_only_metrics(url: String) -> Result<(), Failure> {
-    let listener = bind(&url).await?;
+async fn serve_only_metrics(url: &str, all: &[String]) -> Result<(), Failure> {
+    let listener = bind(url, all).await?;
     axum::serve(listener, Router::new().route("/metrics", get(|| metrics(|_| true)))).await.map_err(failed)
 }
 

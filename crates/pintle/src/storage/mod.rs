@@ -23,13 +23,15 @@ use crate::span_export::SpanExport;
 use crate::systemd;
 use crate::telemetry;
 use crate::umask;
+use futures_util::future::join_all;
 use pintle_archive::HistoryLimits;
 use pintle_command::failure::{Failure, failed};
 use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
 use pintle_raftstore::etcd_api;
-use pintle_raftstore::node::{FatalError, Node, Options, StartError};
+use pintle_raftstore::node::{FatalError, MEMBER_FILE, Node, Options, StartError, parse_peer_url};
 use pintle_raftstore::raft::Transport;
 use pintle_raftstore::serve::{HostWhitelist, Listener, ServerTls, serve};
+use pintle_storage::dial::EndpointTarget;
 use pintle_telemetry::ScrapeHook;
 use std::num::NonZero;
 use std::sync::Arc;
@@ -67,6 +69,7 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
     crash_at::arm()?;
 
     let served = threads::block_on(async {
+        let _certificates = telemetry::watch_certificates();
         let shutdown = ShutdownListener::listen(Duration::ZERO)?;
         let stop = shutdown.signals().begun;
         match Member::start(args, &stop).await? {
@@ -141,7 +144,10 @@ impl Member {
         let http_clients = bind_for_clients(args, &args.listen_client_http_urls, client_tls.as_ref()).await?;
         let mut peers = Vec::new();
         for url in &args.listen_peer_urls {
-            peers.push(bind(url, peer_tls.as_ref(), "--peer-cert-file and --peer-key-file").await?);
+            peers.push(
+                bind(url, &args.listen_peer_urls, peer_tls.as_ref(), "--peer-cert-file and --peer-key-file")
+                    .await?,
+            );
         }
         args.warn_of_open_urls();
 
@@ -151,9 +157,10 @@ impl Member {
         let mut secure_metrics_listeners = Vec::new();
         for url in &args.listen_metrics_urls {
             if args.is_secure_metrics_url(url) {
-                secure_metrics_listeners.push(Listener::bind(url).await.map_err(failed)?);
+                secure_metrics_listeners
+                    .push(Listener::bind_among(url, &args.listen_metrics_urls).await.map_err(failed)?);
             } else {
-                metrics_listeners.push(metrics::bind(url).await?);
+                metrics_listeners.push(metrics::bind(url, &args.listen_metrics_urls).await?);
             }
         }
 
@@ -295,6 +302,11 @@ async fn start_node(
     transport: &dyn Transport,
     stop: &CancellationToken,
 ) -> Result<Option<Node>, Failure> {
+    let is_joining = options.existing && !options.directory.join(MEMBER_FILE).exists();
+    if is_joining && stop.run_until_cancelled(resolve_members(options)).await.is_none() {
+        return Ok(None);
+    }
+
     let mut pause = START_PAUSE_MIN;
     loop {
         match Node::start(options.clone(), transport).await {
@@ -311,6 +323,19 @@ async fn start_node(
         }
         pause = START_PAUSE_MAX.min(2 * pause);
     }
+}
+
+/// A joining member exits if no other one responds at once. So it first waits for slow name servers, whose answers are reused.
+async fn resolve_members(options: &Options) {
+    let resolve = async |url: &String| {
+        if let Ok(EndpointTarget::Tcp { host, port, .. }) =
+            parse_peer_url(url).map(|endpoint| endpoint.target)
+            && let Err(error) = pintle_socket::lookup_host(&host, port).await
+        {
+            tracing::warn!(%error, "a name in --initial-cluster can't be resolved");
+        }
+    };
+    join_all(options.members.values().flatten().map(resolve)).await;
 }
 
 /// Serves a client or peer URL until `stop` is cancelled.
@@ -353,14 +378,14 @@ async fn bind_for_clients(
     let hosts = HostWhitelist::new(args.host_whitelist.clone());
     let mut listeners = Vec::new();
     for url in urls {
-        let listener = bind(url, tls, "--cert-file and --key-file").await?;
+        let listener = bind(url, urls, tls, "--cert-file and --key-file").await?;
         listeners.push(listener.with_host_whitelist(hosts.clone()));
     }
     Ok(listeners)
 }
 
-async fn bind(url: &str, tls: Option<&ServerTls>, flags: &str) -> Result<Listener, Failure> {
-    let listener = Listener::bind(url).await.map_err(failed)?;
+async fn bind(url: &str, all: &[String], tls: Option<&ServerTls>, flags: &str) -> Result<Listener, Failure> {
+    let listener = Listener::bind_among(url, all).await.map_err(failed)?;
     if listener.uses_tls() && tls.is_none() {
         return Err(Failure::Other(format!("{url} requires a TLS certificate\nhelp: set {flags}")));
     }

@@ -119,7 +119,9 @@ impl StorageArgs {
         let key = self.peer_client_key_file.as_ref().or(self.peer_key_file.as_ref());
         let [ca, certificate, key] =
             [self.peer_trusted_ca_file.as_ref(), certificate, key].map(|path| path.cloned().map(Into::into));
-        GrpcTransport::with_revocations(PeerTls { ca, certificate, key }, listener).map_err(failed)
+        let transport =
+            GrpcTransport::with_revocations(PeerTls { ca, certificate, key }, listener).map_err(failed)?;
+        Ok(transport.with_moved_urls(self.moved_urls()?))
     }
 }
 

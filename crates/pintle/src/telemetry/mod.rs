@@ -1,8 +1,11 @@
 //! Metrics of this process: one exporter for the API server and the storage, also if both run in one process.
 
+mod certificates;
 mod process;
 #[cfg(test)]
 mod reference;
+
+pub(crate) use certificates::watch_certificates;
 
 use pintle_raftstore::HISTOGRAMS;
 use pintle_telemetry::{Exporter, ScrapeHook};

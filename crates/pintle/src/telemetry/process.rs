@@ -6,7 +6,7 @@ use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 use std::fs;
 
-/// Describes the metrics of this module, and those of revocation lists, which API servers and members share.
+/// Describes the metrics of this module, and those of certificates and revocation lists, which API servers and members share.
 pub(super) fn describe() {
     describe_counter!(
         "process_cpu_seconds_total",
@@ -22,12 +22,14 @@ pub(super) fn describe() {
     describe_gauge!("process_max_fds", "Maximum number of open file descriptors.");
     describe_gauge!("go_threads", "Threads of the operating system.");
     describe_gauge!("go_goroutines", "Asynchronous tasks (tokio), which correspond to goroutines.");
-    pintle_raftstore::serve::describe_crl_metrics();
+    super::certificates::describe();
+    pintle_tls::describe_crl_metrics();
 }
 
 /// Sets all gauges to their current values.
 #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
 pub(super) fn observe() {
+    super::certificates::observe();
     if let Ok(runtime) = tokio::runtime::Handle::try_current() {
         gauge!("go_goroutines").set(runtime.metrics().num_alive_tasks() as f64);
     }

@@ -12,11 +12,14 @@ use std::collections::BTreeMap;
 #[test]
 fn metric_reference_is_current() {
     let storage_labels = [node::METRIC_LABELS, storage::health::METRIC_LABELS].concat();
+    let process_labels =
+        [pintle_tls::CRL_METRIC_LABELS, &[(pintle_tls::EXPIRY_METRIC, &super::certificates::LABELS[..])]]
+            .concat();
     let blocks = [
         "## Metrics of the API server".to_owned(),
         table(pintle_telemetry::describe_metrics, &pintle_telemetry::metric_labels()),
         "## Metrics of every process".to_owned(),
-        table(process::describe, pintle_raftstore::serve::CRL_METRIC_LABELS),
+        table(process::describe, &process_labels),
         "## Metrics of the storage".to_owned(),
         table(storage::metrics::describe, &storage_labels),
         "## Metrics of an archiver".to_owned(),

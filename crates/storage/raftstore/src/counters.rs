@@ -7,8 +7,16 @@ use std::sync::atomic::AtomicU64;
 pub struct Counters {
     /// Applied log entries.
     pub applied_entries: AtomicU64,
-    /// Written and deleted keys.
-    pub changes: AtomicU64,
+    /// Deleted keys.
+    pub deletions: AtomicU64,
+    /// Written keys.
+    pub puts: AtomicU64,
+    /// Bytes of those keys and their values.
+    pub put_bytes: AtomicU64,
+    /// Granted leases.
+    pub granted_leases: AtomicU64,
+    /// Leases that were revoked, or have expired.
+    pub revoked_leases: AtomicU64,
     /// Bytes of records written to the state database.
     pub written_bytes: AtomicU64,
     /// Batches written to the state database.

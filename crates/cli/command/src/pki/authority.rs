@@ -22,15 +22,14 @@ const LEAF_LIFE: Duration = Duration::days(365);
 const SKEW: Duration = Duration::minutes(5);
 
 /// Certificates are renewed when they expire within this time.
-const RENEW_WITHIN: Duration = Duration::days(30);
+pub const RENEW_WITHIN: Duration = Duration::days(30);
 
 /// CA that issues certificates into its directory.
 #[derive(Debug)]
 pub struct Authority {
     directory: PathBuf,
     renewal: Renewal,
-    certificate: String,
-    issuer: Issuer<'static, KeyPair>,
+    signer: Signer,
 }
 
 /// Which certificates are issued again.
@@ -52,9 +51,78 @@ pub struct CertificateFiles {
 }
 
 /// Certificate and private key in PEM, in memory.
-pub(super) struct CertificateAndKey {
-    pub(super) certificate: String,
-    pub(super) key: String,
+#[expect(missing_debug_implementations, reason = "it has a private key")]
+pub struct CertificateAndKey {
+    /// The certificate.
+    pub certificate: String,
+    /// Its key.
+    pub key: String,
+}
+
+/// A CA in memory. It reads and writes no file.
+#[derive(Debug)]
+pub struct Signer {
+    certificate: String,
+    issuer: Issuer<'static, KeyPair>,
+}
+
+impl Signer {
+    /// The certificate of a new CA with this key and common name.
+    ///
+    /// # Errors
+    /// If the key is invalid.
+    pub fn new_certificate(key: &str, name: &str, now: OffsetDateTime) -> Result<String, Failure> {
+        Ok(authority_params(name, now).self_signed(&KeyPair::from_pem(key)?)?.pem())
+    }
+
+    /// `None` unless the text begins with the certificate of a CA that has this key.
+    pub fn parse(certificate: &str, key: &str) -> Option<Signer> {
+        if !is_ca_with_key(certificate, key) {
+            return None;
+        }
+        let issuer = Issuer::from_ca_cert_pem(certificate, KeyPair::from_pem(key).ok()?).ok()?;
+        Some(Signer { certificate: certificate.to_owned(), issuer })
+    }
+
+    /// A certificate with a new key, which is valid for `life`.
+    ///
+    /// # Errors
+    /// If a name is invalid.
+    pub fn issue(
+        &self,
+        spec: &CertificateSpec,
+        now: OffsetDateTime,
+        life: Duration,
+    ) -> Result<CertificateAndKey, Failure> {
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+        let params = with_validity(spec.params()?, now, life);
+        let certificate = params.signed_by(&key, &self.issuer)?.pem();
+        Ok(CertificateAndKey { certificate, key: key.serialize_pem() })
+    }
+
+    /// Whether a certificate is of this CA, matches `spec` and its key, and does not expire soon.
+    pub fn can_reuse(
+        &self,
+        certificate: &str,
+        key: &str,
+        spec: &CertificateSpec,
+        now: OffsetDateTime,
+    ) -> bool {
+        is_reusable_certificate(certificate, key, spec, &self.certificate, now)
+    }
+}
+
+/// A new private key in PEM.
+///
+/// # Errors
+/// If the system has no random numbers.
+pub fn new_key() -> Result<String, Failure> {
+    Ok(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?.serialize_pem())
+}
+
+/// The public part of a private key, in PEM. `None` if the key is invalid.
+pub fn public_key(key: &str) -> Option<String> {
+    Some(KeyPair::from_pem(key).ok()?.public_key_pem())
 }
 
 impl Authority {
@@ -73,19 +141,19 @@ impl Authority {
         let key = directory.join("ca.key");
         if let (Some(pem), Some(key)) = (file::read(&certificate)?, file::read(&key)?)
             && is_reusable_ca(&pem, &key, now + LEAF_LIFE)
+            && let Some(signer) = Signer::parse(&pem, &key)
         {
-            let issuer = Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&key)?)?;
-            return Ok(Authority { directory: directory.to_owned(), renewal, certificate: pem, issuer });
+            return Ok(Authority { directory: directory.to_owned(), renewal, signer });
         }
 
-        let key_pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-        let params = authority_params(name, now);
-        let pem = params.self_signed(&key_pair)?.pem();
-        let generated = CertificateAndKey { certificate: pem.clone(), key: key_pair.serialize_pem() };
+        let key_pem = new_key()?;
+        let generated =
+            CertificateAndKey { certificate: Signer::new_certificate(&key_pem, name, now)?, key: key_pem };
         file::write_pair(&certificate, &key, &generated)?;
 
-        let issuer = Issuer::new(params, key_pair);
-        Ok(Authority { directory: directory.to_owned(), renewal, certificate: pem, issuer })
+        let signer = Signer::parse(&generated.certificate, &generated.key)
+            .expect("the CA was just made with this key");
+        Ok(Authority { directory: directory.to_owned(), renewal, signer })
     }
 
     /// Reads an existing CA, which is to issue certificates into `directory`.
@@ -95,27 +163,20 @@ impl Authority {
     pub fn load(certificate: &Path, key: &Path, directory: &Path, help: &str) -> Result<Authority, Failure> {
         let read = |path| std::fs::read_to_string(path).map_err(|error| Failure::file(path, &error, help));
         let (pem, key_pem) = (read(certificate)?, read(key)?);
-        if !is_ca_with_key(&pem, &key_pem) {
+        let Some(signer) = Signer::parse(&pem, &key_pem) else {
             let problem = format!(
                 "{} does not begin with the CA whose key is {}",
                 certificate.display(),
                 key.display()
             );
             return Err(Failure::with_help(problem, help));
-        }
-
-        let issuer = Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&key_pem)?)?;
-        Ok(Authority {
-            directory: directory.to_owned(),
-            renewal: Renewal::IfNeeded,
-            certificate: pem,
-            issuer,
-        })
+        };
+        Ok(Authority { directory: directory.to_owned(), renewal: Renewal::IfNeeded, signer })
     }
 
     /// CA certificate in PEM.
     pub fn certificate(&self) -> &str {
-        &self.certificate
+        &self.signer.certificate
     }
 
     /// Returns the certificate `name` of the directory, after issuing a new one if necessary.
@@ -132,20 +193,13 @@ impl Authority {
         let key = self.directory.join(format!("{name}.key"));
 
         let is_reusable = match (file::read(&certificate)?, file::read(&key)?) {
-            (Some(pem), Some(key)) => is_reusable_certificate(&pem, &key, spec, &self.certificate, now),
+            (Some(pem), Some(key)) => self.signer.can_reuse(&pem, &key, spec, now),
             _ => false,
         };
         if !is_reusable || self.renewal == Renewal::All {
-            file::write_pair(&certificate, &key, &self.issue(spec, now)?)?;
+            file::write_pair(&certificate, &key, &self.signer.issue(spec, now, LEAF_LIFE)?)?;
         }
         Ok(CertificateFiles { certificate, key })
-    }
-
-    fn issue(&self, spec: &CertificateSpec, now: OffsetDateTime) -> Result<CertificateAndKey, Failure> {
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-        let params = with_validity(spec.params()?, now, LEAF_LIFE);
-        let certificate = params.signed_by(&key, &self.issuer)?.pem();
-        Ok(CertificateAndKey { certificate, key: key.serialize_pem() })
     }
 }
 
@@ -258,7 +312,7 @@ fn has_subject(certificate: &X509Certificate<'_>, spec: &CertificateSpec) -> boo
 
     let alternatives = certificate.subject_alternative_name().ok().flatten();
     let alternatives = alternatives.map_or(&[][..], |found| found.value.general_names.as_slice());
-    let has_name = |name: &&'static str| alternatives.contains(&GeneralName::DNSName(name));
+    let has_name = |name: &String| alternatives.contains(&GeneralName::DNSName(name));
     let has_address = |address: &IpAddr| match address {
         IpAddr::V4(address) => alternatives.contains(&GeneralName::IPAddress(&address.octets())),
         IpAddr::V6(address) => alternatives.contains(&GeneralName::IPAddress(&address.octets())),

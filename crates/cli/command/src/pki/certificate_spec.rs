@@ -13,7 +13,7 @@ pub struct CertificateSpec {
     /// Organization (O): the group.
     pub organization: Option<&'static str>,
     /// DNS names of a server; empty for a client.
-    pub names: Vec<&'static str>,
+    pub names: Vec<String>,
     /// IP addresses of a server; empty for a client.
     pub addresses: Vec<IpAddr>,
     /// Whether a server also uses the certificate as a client of its peers.
@@ -42,7 +42,7 @@ impl CertificateSpec {
         CertificateSpec {
             common_name: "kube-apiserver".to_owned(),
             organization: None,
-            names: SERVER_NAMES.to_vec(),
+            names: SERVER_NAMES.map(String::from).into(),
             addresses: unique,
             peer: false,
         }
@@ -53,7 +53,7 @@ impl CertificateSpec {
         CertificateSpec {
             common_name: "pintle-storage".to_owned(),
             organization: None,
-            names: vec!["localhost"],
+            names: vec!["localhost".to_owned()],
             addresses: vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
             peer: true,
         }
@@ -80,8 +80,7 @@ impl CertificateSpec {
     /// # Errors
     /// If a DNS name is invalid.
     pub(super) fn params(&self) -> Result<CertificateParams, rcgen::Error> {
-        let names: Vec<String> = self.names.iter().map(ToString::to_string).collect();
-        let mut params = CertificateParams::new(names)?;
+        let mut params = CertificateParams::new(self.names.clone())?;
         params.subject_alt_names.extend(self.addresses.iter().copied().map(SanType::IpAddress));
 
         params.distinguished_name = DistinguishedName::new();

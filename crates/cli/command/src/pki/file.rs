@@ -4,7 +4,7 @@ use super::authority::CertificateAndKey;
 use crate::failure::Failure;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// Mode of files with private keys.
@@ -72,8 +72,25 @@ pub fn make_directory(path: &Path, help: &str) -> Result<(), Failure> {
 
 /// Writes a file atomically, with this mode.
 pub(super) fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), Failure> {
+    write_as(path, bytes, mode, None, None)
+}
+
+/// Writes a file atomically, with this mode, owner and group. `None` stands for those of this process.
+///
+/// # Errors
+/// If it can't be written.
+pub fn write_as(
+    path: &Path,
+    bytes: &[u8],
+    mode: u32,
+    owner: Option<u32>,
+    group: Option<u32>,
+) -> Result<(), Failure> {
     let temporary = temporary(path);
     let written = create(&temporary, mode).and_then(|mut file| {
+        if owner.is_some() || group.is_some() {
+            fchown(&file, owner, group)?;
+        }
         file.write_all(bytes)?;
         file.sync_all()
     });

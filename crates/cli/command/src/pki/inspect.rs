@@ -36,6 +36,16 @@ pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateInfo>, String> {
     file.certificates.iter().map(info).collect()
 }
 
+/// Whether one of the CAs in `authorities` has signed the first certificate in `chain`. Both are in PEM.
+pub fn is_signed_by(chain: &str, authorities: &str) -> bool {
+    let Ok(chain) = CertificateFile::chain(chain.as_bytes()) else { return false };
+    let Ok(authorities) = CertificateFile::bundle(authorities.as_bytes()) else { return false };
+    authorities
+        .certificates
+        .iter()
+        .any(|authority| chain.certificates[0].check_signature(&authority.key).is_ok())
+}
+
 fn info(certificate: &Certificate) -> Result<CertificateInfo, String> {
     let extensions = &certificate.extensions;
     Ok(CertificateInfo {

@@ -11,10 +11,13 @@ mod file;
 mod inspect;
 mod revoke;
 
-pub use authority::{Authority, CertificateFiles, Renewal, key_pair};
+pub use authority::{
+    Authority, CertificateAndKey, CertificateFiles, RENEW_WITHIN, Renewal, Signer, key_pair, new_key,
+    public_key,
+};
 pub use certificate_spec::CertificateSpec;
-pub use file::{create_private, make_directory, write_atomically};
-pub use inspect::{CertificateInfo, certificates};
+pub use file::{create_private, make_directory, write_as, write_atomically};
+pub use inspect::{CertificateInfo, certificates, is_signed_by};
 pub use revoke::{CertificateSource, Revocation, RevocationSummary, Revoked, revoke};
 
 use crate::clock;

@@ -3,12 +3,14 @@
 use super::archive::ArchiveArgs;
 use super::archive::restore::FromArchiveArgs;
 use super::auth_args::{AuthCommand, RoleCommand, UserCommand};
-use super::key_args::{DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
+use super::key_args::{Consistency, DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
 use super::move_resources::MoveResourcesArgs;
 use super::print::Format;
 use super::revoke::RevokeArgs;
 use super::rotate::SnapshotRotateArgs;
 use super::tenant::TenantCommand;
+use crate::api_client::KubeconfigArgs;
+use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use pintle_command::go_syntax::duration;
 use std::path::PathBuf;
@@ -16,6 +18,8 @@ use std::time::Duration;
 
 /// Default of --bump-revision: more revisions than any cluster writes between two backups.
 const BUMP: u64 = 1_000_000_000;
+const DIAL_TIMEOUT: &str = "2s";
+const COMMAND_TIMEOUT: &str = "5s";
 
 /// Flags and commands of `pintle ctl`.
 #[derive(Clone, Debug, Args)]
@@ -25,7 +29,7 @@ pub struct CtlArgs {
     /// Output format
     #[arg(short, long, visible_short_alias = 'o', visible_alias = "output", global = true, value_enum, value_name = "FORMAT", default_value = "simple", help_heading = GLOBAL)]
     pub(super) write_out: Format,
-    /// Print keys and values as hexadecimal bytes
+    /// Print keys, values and the IDs of `member list` in hexadecimal
     #[arg(long, global = true, help_heading = GLOBAL, hide_short_help = true)]
     pub(super) hex: bool,
     #[command(subcommand)]
@@ -55,11 +59,14 @@ pub(super) struct ConnectionArgs {
     /// Password of --user, whose name may then contain a colon
     #[arg(long, global = true, env = "ETCDCTL_PASSWORD", hide_env_values = true, help_heading = GLOBAL, hide_short_help = true)]
     pub(super) password: Option<String>,
+    /// If false, endpoints without a scheme use TLS even without --cacert and --cert
+    #[arg(long, global = true, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", value_parser = BoolishValueParser::new(), action = clap::ArgAction::Set, help_heading = GLOBAL, hide_short_help = true)]
+    pub(super) insecure_transport: bool,
     /// Dial timeout for client connections
-    #[arg(long, global = true, value_name = "DURATION", default_value = "2s", value_parser = duration, help_heading = GLOBAL, hide_short_help = true)]
+    #[arg(long, global = true, env = "ETCDCTL_DIAL_TIMEOUT", value_name = "DURATION", default_value = DIAL_TIMEOUT, value_parser = duration_or(DIAL_TIMEOUT), help_heading = GLOBAL, hide_short_help = true)]
     pub(super) dial_timeout: Duration,
     /// Timeout for short-running commands, excluding the dial timeout
-    #[arg(long, global = true, value_name = "DURATION", default_value = "5s", value_parser = duration, help_heading = GLOBAL, hide_short_help = true)]
+    #[arg(long, global = true, env = "ETCDCTL_COMMAND_TIMEOUT", value_name = "DURATION", default_value = COMMAND_TIMEOUT, value_parser = duration_or(COMMAND_TIMEOUT), help_heading = GLOBAL, hide_short_help = true)]
     pub(super) command_timeout: Duration,
 }
 
@@ -184,6 +191,7 @@ Examples:
   pintle ctl certs
   pintle ctl certs --data-dir /srv/dev -o json
   pintle ctl certs /etc/kubernetes/pki/*.crt
+  pintle ctl certs --cluster --kubeconfig admin.conf
   pintle ctl certs --renew
 
 `pintle dev` also renews certificates itself, at each start, if they expire within 30 days.")]
@@ -254,7 +262,11 @@ pub(super) struct HashkvArgs {
 #[derive(Clone, Debug, Subcommand)]
 pub(super) enum MemberCommand {
     /// List all members
-    List,
+    List {
+        /// Linearizable (l), or serializable (s), which needs no quorum
+        #[arg(long, value_enum, default_value = "l")]
+        consistency: Consistency,
+    },
     /// Add a member to the cluster, before it is started
     Add(MemberAddArgs),
     /// Remove a member from the cluster
@@ -363,9 +375,9 @@ pub(super) struct SnapshotRestoreArgs {
     /// Path of the backup or etcd snapshot
     #[arg(required_unless_present = "from")]
     pub(super) file: Option<PathBuf>,
-    /// Path to the new data directory; must be empty if it exists
+    /// Path to the new data directory; must be empty if it exists; NAME.etcd if not set
     #[arg(long, value_name = "DIR")]
-    pub(super) data_dir: PathBuf,
+    data_dir: Option<PathBuf>,
     /// Human-readable name of this member
     #[arg(long, default_value = "default")]
     pub(super) name: String,
@@ -389,6 +401,12 @@ pub(super) struct SnapshotRestoreArgs {
     pub(super) discard_auth: bool,
     #[command(flatten)]
     pub(super) archive: FromArchiveArgs,
+}
+
+impl SnapshotRestoreArgs {
+    pub(super) fn data_dir(&self) -> PathBuf {
+        self.data_dir.clone().unwrap_or_else(|| format!("{}.etcd", self.name).into())
+    }
 }
 
 /// Flags of `check`.
@@ -425,6 +443,16 @@ pub(super) struct CertsArgs {
     /// Issue all certificates of the data directory again, for a year; stop `pintle dev` before
     #[arg(long, conflicts_with = "files")]
     pub(super) renew: bool,
+    /// Show the certificates that all members and all API servers have loaded
+    #[arg(long, conflicts_with_all = ["files", "data_dir", "renew"])]
+    pub(super) cluster: bool,
+    #[command(flatten)]
+    pub(super) kubeconfig: KubeconfigArgs,
+}
+
+/// As in etcdctl, an empty variable counts as not set.
+fn duration_or(default: &'static str) -> impl Fn(&str) -> Result<Duration, String> + Clone {
+    move |text| duration(if text.is_empty() { default } else { text })
 }
 
 /// Parses a hexadecimal member ID.

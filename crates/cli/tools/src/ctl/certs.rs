@@ -110,7 +110,7 @@ fn add_fields(fields: Fields, certificate: &Certificate) -> Fields {
 }
 
 /// Remaining time in its largest unit.
-fn remaining(seconds: i64) -> String {
+pub(super) fn remaining(seconds: i64) -> String {
     match seconds {
         ..=0 => "expired".to_owned(),
         1..3600 => format!("{}m", seconds / 60),

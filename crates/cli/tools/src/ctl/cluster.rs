@@ -108,8 +108,12 @@ pub(super) fn storage_client(
         return Err(failed("--cert and --key must be set together"));
     }
 
+    let with_scheme = |endpoint: &str| {
+        let scheme = if connection.insecure_transport || endpoint.contains("://") { "" } else { "https://" };
+        format!("{scheme}{endpoint}")
+    };
     let servers = EtcdServers {
-        servers: endpoints.iter().map(|endpoint| endpoint.trim().to_owned()).collect(),
+        servers: endpoints.iter().map(|endpoint| with_scheme(endpoint.trim())).collect(),
         ca: connection.cacert.clone(),
         certificate: connection.cert.clone().zip(connection.key.clone()),
     };
@@ -123,18 +127,37 @@ pub(super) fn storage_client(
         .map_err(|error| Failure::with_help(error, "check the client URLs, --cacert, --cert and --key"))
 }
 
+/// The files of `--cacert`, `--cert` and `--key`.
+pub(super) fn tls_files(args: &ConnectionArgs) -> TlsFiles {
+    let [ca, certificate, key] =
+        [&args.cacert, &args.cert, &args.key].map(|path| path.clone().map(Into::into));
+    TlsFiles { ca, certificate, key }
+}
+
 impl Cluster {
+    /// Members with `https://` URLs, for a command without connection flags.
+    pub(super) fn with_tls(
+        urls: &[String],
+        files: TlsFiles,
+        time_limit: Duration,
+    ) -> Result<Cluster, Failure> {
+        Ok(Cluster {
+            addresses: urls.iter().map(|url| address(url, true)).collect::<Result<_, _>>()?,
+            tls: Some(Arc::new(MemberTls::load(files).map_err(failed)?)),
+            login: None,
+            dial_timeout: time_limit,
+            command_timeout: time_limit,
+        })
+    }
+
     /// Reads the connection flags.
     pub(super) fn of(args: &ConnectionArgs) -> Result<Cluster, Failure> {
-        let ConnectionArgs { cacert, cert, key, .. } = args;
-        let secure = cacert.is_some() || cert.is_some();
+        let secure = args.cacert.is_some() || args.cert.is_some() || !args.insecure_transport;
         let addresses = args.endpoints.iter().map(|endpoint| address(endpoint.trim(), secure));
         let addresses: Vec<Endpoint> = addresses.collect::<Result<_, _>>()?;
 
         let tls = if secure || addresses.iter().any(Endpoint::uses_tls) {
-            let [ca, certificate, key] = [cacert, cert, key].map(|path| path.clone().map(Into::into));
-            let files = TlsFiles { ca, certificate, key };
-            let source = MemberTls::load(files)
+            let source = MemberTls::load(tls_files(args))
                 .map_err(|error| Failure::with_help(error, "--cacert, --cert and --key must be PEM files"))?;
             Some(Arc::new(source))
         } else {
@@ -203,7 +226,7 @@ impl Cluster {
     }
 
     /// Connects to a current member, or to any if none has a quorum.
-    async fn connect_best(&self) -> Result<Connection, Failure> {
+    pub(super) async fn connect_best(&self) -> Result<Connection, Failure> {
         if self.addresses.len() > 1
             && let Ok((connection, _)) = self.connect_current().await
         {

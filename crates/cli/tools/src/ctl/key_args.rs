@@ -49,6 +49,18 @@ pub(super) struct GetArgs {
     /// Print only values; needs --write-out=simple
     #[arg(long)]
     pub(super) print_value_only: bool,
+    /// Only keys that were created at this revision or later; 0 for all
+    #[arg(long, value_name = "REVISION", default_value_t = 0, hide_short_help = true)]
+    pub(super) min_create_rev: i64,
+    /// Only keys that were created at this revision or earlier; 0 for all
+    #[arg(long, value_name = "REVISION", default_value_t = 0, hide_short_help = true)]
+    pub(super) max_create_rev: i64,
+    /// Only keys that were last changed at this revision or later; 0 for all
+    #[arg(long, value_name = "REVISION", default_value_t = 0, hide_short_help = true)]
+    pub(super) min_mod_rev: i64,
+    /// Only keys that were last changed at this revision or earlier; 0 for all
+    #[arg(long, value_name = "REVISION", default_value_t = 0, hide_short_help = true)]
+    pub(super) max_mod_rev: i64,
 }
 
 /// Consistency of a read.

@@ -82,7 +82,10 @@ fn request(args: &GetArgs) -> RangeRequest {
         serializable: args.consistency == Consistency::Serializable,
         keys_only: args.keys_only,
         count_only: args.count_only,
-        ..RangeRequest::default()
+        min_create_revision: args.min_create_rev,
+        max_create_revision: args.max_create_rev,
+        min_mod_revision: args.min_mod_rev,
+        max_mod_revision: args.max_mod_rev,
     }
 }
 

@@ -2,11 +2,12 @@
 
 use super::args::{MemberAddArgs, MemberUpdateArgs};
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
-use super::print::{Fields, Format, Header, HeaderOnly, Table, json, outln};
+use super::key_args::Consistency;
+use super::print::{Fields, Format, Header, HeaderOnly, Id, Table, json, outln};
 use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::{
-    Member, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
-    MoveLeaderRequest, ResponseHeader, StatusRequest,
+    Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
+    MemberUpdateRequest, MoveLeaderRequest, ResponseHeader, StatusRequest,
 };
 use serde::Serialize;
 
@@ -22,7 +23,7 @@ struct Members {
 #[derive(Debug, Serialize)]
 struct MemberBody {
     #[serde(rename = "ID")]
-    id: u64,
+    id: Id,
     #[serde(skip_serializing_if = "String::is_empty")]
     name: String,
     #[serde(rename = "peerURLs")]
@@ -34,16 +35,27 @@ struct MemberBody {
 }
 
 /// Prints the members.
-pub(super) async fn list(cluster: &Cluster, format: Format) -> Result<(), Failure> {
+pub(super) async fn list(
+    cluster: &Cluster,
+    consistency: Consistency,
+    format: Format,
+    hex: bool,
+) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
-    let listed = connection.member_list(WithoutQuorum::Fail).await?;
+    let listed = match consistency {
+        Consistency::Linearizable => connection.member_list(WithoutQuorum::Fail).await?,
+        Consistency::Serializable => {
+            let request = MemberListRequest { linearizable: false };
+            connection.call(async |member| member.cluster.member_list(request).await).await?
+        }
+    };
 
     if format == Format::Json {
-        json(&members(listed.header.as_ref(), None, listed.members));
+        json(&members(listed.header.as_ref(), None, listed.members, hex));
         return Ok(());
     }
     if format == Format::Fields {
-        fields(listed.header.as_ref(), &listed.members).print();
+        fields(listed.header.as_ref(), &listed.members, hex).print();
         return Ok(());
     }
 
@@ -71,11 +83,11 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
     let added = connection.call(async |member| member.cluster.member_add(request).await).await?;
 
     if format == Format::Json {
-        json(&members(added.header.as_ref(), added.member, added.members));
+        json(&members(added.header.as_ref(), added.member, added.members, false));
         return Ok(());
     }
     if format == Format::Fields {
-        fields(added.header.as_ref(), added.member.as_slice()).print();
+        fields(added.header.as_ref(), added.member.as_slice(), false).print();
         return Ok(());
     }
 
@@ -140,20 +152,20 @@ fn print_change(
     format: Format,
 ) {
     match format {
-        Format::Json => json(&members(header, None, current)),
-        Format::Fields => fields(header, &current).print(),
+        Format::Json => json(&members(header, None, current, false)),
+        Format::Fields => fields(header, &current, false).print(),
         _ => outln!("Member {id:16x} {change} cluster {:16x}", cluster_of(header)),
     }
 }
 
-fn fields(header: Option<&ResponseHeader>, members: &[Member]) -> Fields {
+fn fields(header: Option<&ResponseHeader>, members: &[Member], hex: bool) -> Fields {
     let add = |fields: Fields, member: &Member| {
-        let fields = fields.value("ID", member.id).text("Name", &member.name);
+        let fields = fields.value("ID", Id::new(member.id, hex)).text("Name", &member.name);
         let fields = member.peer_ur_ls.iter().fold(fields, |fields, url| fields.text("PeerURL", url));
         let fields = member.client_ur_ls.iter().fold(fields, |fields, url| fields.text("ClientURL", url));
         fields.value("IsLearner", member.is_learner).end()
     };
-    members.iter().fold(Fields::of(Header::of(header)), add)
+    members.iter().fold(Fields::of(Header::with_ids(header, hex)), add)
 }
 
 /// Value of `--initial-cluster` for a new member. Unstarted members have no name and are omitted.
@@ -172,15 +184,26 @@ fn cluster_of(header: Option<&ResponseHeader>) -> u64 {
     header.map_or(0, |header| header.cluster_id)
 }
 
-fn members(header: Option<&ResponseHeader>, member: Option<Member>, members: Vec<Member>) -> Members {
-    let members = members.into_iter().map(MemberBody::from).collect();
-    Members { header: Header::of(header), member: member.map(MemberBody::from), members }
-}
-
-impl From<Member> for MemberBody {
-    fn from(member: Member) -> MemberBody {
+fn members(
+    header: Option<&ResponseHeader>,
+    member: Option<Member>,
+    members: Vec<Member>,
+    hex: bool,
+) -> Members {
+    let body = |member: Member| {
         let Member { id, name, peer_ur_ls, client_ur_ls, is_learner } = member;
-        MemberBody { id, name, peer_urls: peer_ur_ls, client_urls: client_ur_ls, is_learner }
+        MemberBody {
+            id: Id::new(id, hex),
+            name,
+            peer_urls: peer_ur_ls,
+            client_urls: client_ur_ls,
+            is_learner,
+        }
+    };
+    Members {
+        header: Header::with_ids(header, hex),
+        member: member.map(body),
+        members: members.into_iter().map(body).collect(),
     }
 }
 

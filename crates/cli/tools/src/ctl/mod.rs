@@ -13,18 +13,20 @@ mod archive;
 mod args;
 mod auth;
 mod auth_args;
-mod boolean_flags;
 mod certs;
 mod check;
 mod cluster;
 mod defrag;
 mod endpoint;
+mod etcdctl_syntax;
 mod export;
 mod hashkv;
 mod interrupt;
 mod key_args;
 mod keys;
 mod lease;
+mod loaded_certs;
+mod machines;
 mod member;
 mod move_resources;
 mod print;
@@ -36,12 +38,14 @@ mod rotate;
 mod scratch_dir;
 mod snapshot;
 mod tenant;
+mod unsupported;
 mod watch;
 
 pub use archive::StartTelemetry;
 pub use args::CtlArgs;
-pub use boolean_flags::without_values;
 pub use certs::RenewCertificates;
+pub use etcdctl_syntax::normalize;
+pub(crate) use machines::MemberChange;
 pub use move_resources::Transfer;
 
 use args::{AlarmCommand, CtlCommand, EndpointCommand, MemberCommand, SnapshotCommand};
@@ -87,6 +91,9 @@ fn dispatch(args: &CtlArgs, renew: RenewCertificates, telemetry: StartTelemetry)
         CtlCommand::Tenant(command) => {
             runtime::block_on_multi_thread(tenant::run(&args.connection, command, format))
         }
+        CtlCommand::Certs(certs) if certs.cluster => {
+            runtime::block_on_multi_thread(loaded_certs::run(&args.connection, certs, format))
+        }
         // Commands on local files need no connection.
         CtlCommand::Check(args) => check::run(args, format),
         CtlCommand::AcceptLoss(args) => accept_loss::run(args),
@@ -114,7 +121,9 @@ async fn run_command(
         CtlCommand::Endpoint(EndpointCommand::Hashkv(args)) | CtlCommand::Hashkv(args) => {
             hashkv::hashkv(cluster, args, format).await
         }
-        CtlCommand::Member(MemberCommand::List) => member::list(cluster, format).await,
+        CtlCommand::Member(MemberCommand::List { consistency }) => {
+            member::list(cluster, *consistency, format, hex).await
+        }
         CtlCommand::Member(MemberCommand::Add(args)) => member::add(cluster, args, format).await,
         CtlCommand::Member(MemberCommand::Remove { id }) => member::remove(cluster, *id, format).await,
         CtlCommand::Member(MemberCommand::Update(args)) => member::update(cluster, args, format).await,

@@ -275,7 +275,7 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
     )?;
     let options = RestoreOptions {
         backup: args.file.clone().unwrap_or_default(),
-        directory: args.data_dir.clone(),
+        directory: args.data_dir(),
         name: args.name.clone(),
         members,
         token: args.initial_cluster_token.clone(),
@@ -314,7 +314,7 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
 
     if format == Format::Json {
         json(&RestoreSummary {
-            data_dir: args.data_dir.display().to_string(),
+            data_dir: args.data_dir().display().to_string(),
             cluster_id: restored.identity.cluster,
             member_id: restored.identity.member,
             initial_cluster_token: restored.identity.token,
@@ -337,7 +337,7 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
 
 fn print_instructions(args: &SnapshotRestoreArgs, restored: &Restored) {
     let Restored { identity, revision, compacted, backed_up, records, leases, .. } = restored;
-    let directory = args.data_dir.display();
+    let directory = args.data_dir().display().to_string();
     outln!(
         "Restored member {} ({:x}) of new cluster {:x} into {directory}",
         args.name,

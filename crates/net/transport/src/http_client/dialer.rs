@@ -1,18 +1,17 @@
 //! Opens connections to kubelets, pods and webhooks: name resolution, TCP, a proxy, and TLS for https URLs,
 //! within a timeout. Error texts are those of Go's net package.
 
+use super::Proxies;
 use super::egress::{self, Tunnel};
 use super::stream_limit::{SettingsReader, StreamLimit};
-use super::{Proxies, lookup_host};
 use crate::Egress;
-use crate::server::tcp_keepalive;
 use futures_util::future::{BoxFuture, select_ok};
-use futures_util::stream::{FuturesUnordered, StreamExt};
 use http::header::PROXY_AUTHORIZATION;
 use http::{Request, Uri};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
 use pintle_meta::net::is_global_unicast;
+use pintle_socket::lookup_host;
 use pintle_tls::ClientTls;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -23,14 +22,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::either::Either;
 use tower_service::Service;
-
-/// Idle time before TCP keepalive probes are sent.
-const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
-/// Wait for a connection after which the next address of a host is tried, too. Upstream: net.Dialer.FallbackDelay
-const FALLBACK_DELAY: Duration = Duration::from_millis(300);
 
 /// Connector of a hyper client.
 #[derive(Clone, Debug)]
@@ -227,6 +221,12 @@ impl Dialer {
         opened.map_err(|_late| io::Error::other(format!("dial tcp {host_port}: i/o timeout")))?
     }
 
+    /// Ignores `HTTPS_PROXY` and its like.
+    #[must_use]
+    pub fn without_proxies(self) -> Dialer {
+        self.with_proxies(Arc::default())
+    }
+
     /// Connects to all servers that a request may go to, without a timeout. Succeeds with the first connection.
     pub async fn probe(&self, url: &Uri) -> io::Result<()> {
         let addresses = match self.resolver_for(url) {
@@ -276,7 +276,7 @@ impl Dialer {
     async fn connect(&self, host: &str, port: u16) -> io::Result<Stream> {
         let address = authority(host, &port.to_string());
         let io = match &self.egress {
-            Egress::Direct => Either::Left(connect_tcp(self.allowed, host, port).await?),
+            Egress::Direct => Either::Left(self.allowed.connect(host, port).await?),
             Egress::ConnectOverTcp(proxy) => Either::Right(egress::connect_over_tcp(proxy, &address).await?),
             Egress::ConnectOverUnix(socket) => {
                 Either::Right(egress::connect_over_unix(socket, &address).await?)
@@ -296,14 +296,6 @@ impl Dialer {
     }
 }
 
-pub(super) async fn connect_tcp(allowed: AllowedAddresses, host: &str, port: u16) -> io::Result<TcpStream> {
-    let tcp = allowed.connect(host, port).await?;
-    tcp.set_nodelay(true)?;
-    // A followed log may send nothing for days, and ends when its node fails.
-    tcp_keepalive::enable(KEEPALIVE_TIME, &tcp);
-    Ok(tcp)
-}
-
 pub(super) fn host_and_port(url: &Uri) -> (String, u16) {
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
     let default_port = if url.scheme_str() == Some("https") { 443 } else { 80 };
@@ -317,7 +309,7 @@ impl AllowedAddresses {
 
     /// The addresses of `host`. Fails if any is not allowed.
     async fn look_up(self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-        let addresses = lookup_host(host, port).await.map_err(|_| unknown_host(host))?;
+        let addresses = lookup_host(host, port).await?;
         if !addresses.iter().all(|address| self.allows(address.ip())) {
             return Err(io::Error::other("address not allowed"));
         }
@@ -325,38 +317,9 @@ impl AllowedAddresses {
     }
 
     /// Connects to the first address of `host` that accepts. Fails if any address is not allowed.
-    async fn connect(self, host: &str, port: u16) -> io::Result<TcpStream> {
+    pub(super) async fn connect(self, host: &str, port: u16) -> io::Result<TcpStream> {
         let addresses = self.look_up(host, port).await?;
-        connect_to_any(addresses).await.map_err(|error| error.unwrap_or_else(|| unknown_host(host)))
-    }
-}
-
-fn unknown_host(host: &str) -> io::Error {
-    io::Error::other(format!("dial tcp: lookup {host}: no such host"))
-}
-
-/// Tries the addresses in their order, without waiting long for one that drops packets. Fails with the last error, if any.
-async fn connect_to_any(addresses: Vec<SocketAddr>) -> Result<TcpStream, Option<io::Error>> {
-    let connect = |address: SocketAddr| async move {
-        TcpStream::connect(address).await.map_err(|error| dial_error(address, &error))
-    };
-    let mut untried = addresses.into_iter();
-    let mut attempts = FuturesUnordered::new();
-    let mut last_error = None;
-
-    loop {
-        if let Some(address) = untried.next() {
-            attempts.push(connect(address));
-        }
-
-        tokio::select! {
-            result = attempts.next() => match result {
-                Some(Ok(stream)) => return Ok(stream),
-                Some(Err(error)) => last_error = Some(error),
-                None => return Err(last_error),
-            },
-            () = sleep(FALLBACK_DELAY), if untried.len() > 0 => {}
-        }
+        pintle_socket::connect(addresses).await
     }
 }
 
@@ -366,12 +329,6 @@ async fn connect_to_any(addresses: Vec<SocketAddr>) -> Result<TcpStream, Option<
 /// Upstream: proxy.isProxyableIP
 pub fn is_proxyable(address: IpAddr) -> bool {
     is_global_unicast(address.to_canonical())
-}
-
-fn dial_error(address: SocketAddr, error: &io::Error) -> io::Error {
-    let text = error.to_string();
-    let reason = text.split(" (os error").next().unwrap_or_default().to_lowercase();
-    io::Error::new(error.kind(), format!("dial tcp {address}: connect: {reason}"))
 }
 
 impl Service<Uri> for Dialer {
@@ -446,24 +403,6 @@ mod tests {
         let rejected = AllowedAddresses::Proxyable.connect("localhost", port).await.unwrap_err();
         assert_eq!(rejected.to_string(), "address not allowed");
         assert!(AllowedAddresses::Anywhere.connect("localhost", port).await.is_ok());
-    }
-
-    #[tokio::test]
-    async fn address_that_drops_packets_does_not_hide_the_next() {
-        // A listener drops packets while its queue is full.
-        let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let full = socket.listen(1).unwrap();
-        let silent = full.local_addr().unwrap();
-        let mut queued = Vec::new();
-        while let Ok(Ok(stream)) = timeout(FALLBACK_DELAY, TcpStream::connect(silent)).await {
-            queued.push(stream);
-        }
-
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let connected = timeout(Duration::from_secs(30), connect_to_any(vec![silent, address])).await;
-        assert_eq!(connected.unwrap().unwrap().peer_addr().unwrap(), address);
     }
 
     #[derive(Debug)]

@@ -11,7 +11,6 @@ mod dialer;
 mod egress;
 mod error;
 mod fetch;
-mod lookup;
 mod pool;
 mod proxy;
 mod redirect;
@@ -20,7 +19,6 @@ mod stream_limit;
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
 pub use error::{SendError, innermost_error};
 pub use fetch::{FetchOptions, Redirects, UnreadableBody};
-pub use lookup::lookup_host;
 pub(crate) use proxy::{Proxies, Proxy, ProxyUrlError, UserInfo, basic_authorization, is_local_host};
 pub use redirect::clean_path;
 

@@ -3,19 +3,19 @@
 use super::connection_drain::FIRST_REQUEST_MAX;
 use super::handshakes::Handshakes;
 use super::tls_records::RecordSizedStream;
-use super::{Handler, ShutdownPhases, plain_http, serve_connection, socket_memory, tcp_keepalive};
+use super::{Handler, ShutdownPhases, plain_http, serve_connection, socket_memory};
 use crate::Connections;
 use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_identity::ClientCertificate;
+use pintle_socket::{Callers, Port, PortOptions, accept, enable_keepalive};
 use pintle_sources::Sources;
-use pintle_tls::{Revocable, ServerTls};
-use socket2::SockRef;
+use pintle_tls::{Revocable, ServerTls, log_failed_handshake};
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_rustls::TlsAcceptor;
@@ -26,9 +26,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const KEEPALIVE_TIME: Duration = Duration::from_secs(3 * 60);
 /// Time for the last responses to arrive before a connection is closed on shutdown, as in kube-apiserver.
 const LINGER_MAX: Duration = Duration::from_secs(2);
-/// Connections that may wait to be accepted. The kernel lowers it to its maximum, `net.core.somaxconn`.
-const BACKLOG: u32 = i32::MAX as u32;
-/// Maximum number of those that are still served when the port closes. New ones may keep arriving.
+/// Maximum number of queued connections that are still served when the port closes. New ones may keep arriving.
 const LAST_ACCEPTS_MAX: usize = 65_536;
 
 /// Bound port that is not served yet.
@@ -46,50 +44,9 @@ impl Listener {
     /// # Errors
     /// Error of the operating system.
     pub fn bind(address: SocketAddr, share_port: bool) -> io::Result<Listener> {
-        let tcp = listen(address, share_port)?;
-        let port = tcp.local_addr()?.port();
-        Ok(Listener { tcp, address: SocketAddr::new(address.ip(), port) })
+        let port = Port::bind(address, PortOptions { is_shared: share_port, ..PortOptions::default() })?;
+        Ok(Listener { address: port.address, tcp: port.listen()? })
     }
-}
-
-/// Upstream: net.favoriteAddrFamily
-fn listen(address: SocketAddr, share_port: bool) -> io::Result<TcpListener> {
-    if !address.ip().is_unspecified() {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        return listen_with(socket, address, share_port);
-    }
-
-    let port = address.port();
-    let only_ipv4 = || listen_with(TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, port).into(), share_port);
-    let Some(socket) = dual_stack_socket() else { return only_ipv4() };
-
-    match listen_with(socket, (Ipv6Addr::UNSPECIFIED, port).into(), share_port) {
-        // Another process may have the port on an IPv6 address, which was not asked for.
-        Err(error) if address.is_ipv4() => {
-            let listener = only_ipv4()?;
-            tracing::warn!(port, %error, "listening on IPv6 failed; accepting only IPv4 connections");
-            Ok(listener)
-        }
-        listener => listener,
-    }
-}
-
-/// Socket for both IP families; `None` if the system has no IPv6.
-fn dual_stack_socket() -> Option<TcpSocket> {
-    let socket = TcpSocket::new_v6().ok()?;
-    SockRef::from(&socket).set_only_v6(false).ok()?;
-    Some(socket)
-}
-
-fn listen_with(socket: TcpSocket, address: SocketAddr, share_port: bool) -> io::Result<TcpListener> {
-    // Connections of an earlier process must not delay a restart.
-    socket.set_reuseaddr(true)?;
-    if share_port {
-        socket.set_reuseport(true)?;
-    }
-
-    socket.bind(address)?;
-    socket.listen(BACKLOG)
 }
 
 /// Options of all connections.
@@ -125,19 +82,12 @@ where
 
     loop {
         let accepted = tokio::select! {
-            accepted = listener.tcp.accept() => accepted,
+            accepted = accept(&listener.tcp, &Callers::Clients) => accepted,
             // Frees the tasks of ended connections. The panic hook has logged those that failed.
             Some(_ended) = connections.join_next() => continue,
             () = phases.close_port.cancelled() => break,
         };
-        match accepted {
-            Ok(accepted) => open(&mut connections, accepted),
-            Err(error) => {
-                // Probably out of file descriptors: give connections time to close.
-                tracing::warn!(%error, "accept failed; retrying in 100 ms");
-                sleep(Duration::from_millis(100)).await;
-            }
-        }
+        open(&mut connections, accepted);
     }
 
     // Otherwise the kernel would reset them.
@@ -171,7 +121,7 @@ fn accept_queued(listener: TcpListener, mut open: impl FnMut((TcpStream, SocketA
         };
 
         stream.set_nonblocking(true)?;
-        open((TcpStream::from_std(stream)?, address));
+        open((TcpStream::from_std(stream)?, SocketAddr::new(address.ip().to_canonical(), address.port())));
     }
     Ok(())
 }
@@ -184,9 +134,6 @@ async fn connect<H: Handler>(
     stream: TcpStream,
     address: SocketAddr,
 ) {
-    // A socket for both IP families reports IPv4 addresses as `::ffff:192.0.2.1`.
-    let address = SocketAddr::new(address.ip().to_canonical(), address.port());
-
     // Boxed, so that the connection does not keep the memory of its handshake.
     let Some(secured) = Box::pin(secure(&options, &tls, &handshakes, stream, address)).await else { return };
     serve_connection(&options, handler, secured.stream, secured.h2, address, secured.certificate).await;
@@ -208,16 +155,19 @@ async fn secure(
     stream: TcpStream,
     address: SocketAddr,
 ) -> Option<Secured> {
-    if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%address, %error, "setting TCP_NODELAY failed; responses may be delayed");
-    }
-    tcp_keepalive::enable(KEEPALIVE_TIME, &stream);
+    enable_keepalive(KEEPALIVE_TIME, &stream);
     socket_memory::limit_unsent(&stream);
 
+    let own = stream
+        .local_addr()
+        .inspect_err(|error| tracing::debug!(%address, %error, "connection closed"))
+        .ok()?;
+    let own = SocketAddr::new(own.ip().to_canonical(), own.port());
+    let log = |error: io::Error| log_failed_handshake(address.ip(), &format!("https://{own}"), &error);
+
     let handshake = async {
-        let own_address = stream.local_addr()?.ip().to_canonical();
         let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
-        let acceptor = TlsAcceptor::from(tls.current_at(own_address).await);
+        let acceptor = TlsAcceptor::from(tls.current_at(own.ip()).await);
         handshakes.run(address.ip(), pin!(acceptor.accept(stream))).await.map(Some)
     };
     let handshake = socket_memory::charged(&options.memory, handshake);
@@ -225,17 +175,17 @@ async fn secure(
     let stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(Some(stream))) => stream,
         Ok(Ok(None)) => {
-            tracing::debug!(%address, "client sent an HTTP request to an HTTPS server");
+            log(io::Error::other("client sent an HTTP request to an HTTPS server"));
             return None;
         }
         Ok(Err(error)) => {
             metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
-            tracing::debug!(%address, %error, "TLS handshake failed");
+            log(error);
             return None;
         }
         Err(_) => {
             metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
-            tracing::debug!(%address, "TLS handshake timed out");
+            log(io::ErrorKind::TimedOut.into());
             return None;
         }
     };
@@ -245,7 +195,7 @@ async fn secure(
     let certificate = match ClientCertificate::read(chain) {
         Ok(certificate) => Arc::new(certificate),
         Err(error) => {
-            tracing::debug!(%address, %error, "connection closed: invalid certificate");
+            log(io::Error::other(error.to_string()));
             return None;
         }
     };
@@ -261,6 +211,8 @@ mod tests {
     use crate::server::tests::options;
     use pintle_testkit::pki::Subject;
     use pintle_tls::ServerFiles;
+    use socket2::SockRef;
+    use std::net::{Ipv4Addr, Ipv6Addr};
 
     /// Runs the handshake with a client that sends nothing. Returns a copy of the server's socket.
     async fn silent_handshake() -> socket2::Socket {

@@ -19,7 +19,6 @@ mod request_target;
 pub(crate) mod response;
 mod shutdown_phases;
 mod socket_memory;
-pub(crate) mod tcp_keepalive;
 #[cfg(test)]
 mod tests;
 mod timeouts;

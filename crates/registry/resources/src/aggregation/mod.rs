@@ -23,7 +23,7 @@ use parking_lot::RwLock;
 use pintle_config::AggregationConfig;
 use pintle_meta::base64::Base64Error;
 use pintle_meta::{Object, Str, Value};
-use pintle_tls::TlsError;
+use pintle_tls::{ClientTls, TlsError};
 use pintle_transport::{SendError, UnreadableBody};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,6 +36,8 @@ pub const CUSTOM_PRIORITY: Priority = Priority { group: 1000, version: 100 };
 /// The APIServices of the cluster.
 #[derive(Debug)]
 pub struct Aggregation {
+    /// Keeps the client certificate loaded, so that its expiry is announced even without an extension server.
+    _identity: ClientTls,
     config: AggregationConfig,
     services: Arc<ClusterServices>,
     /// `None` until they are read.
@@ -67,8 +69,8 @@ impl Aggregation {
     /// # Errors
     /// If the certificate or its key is unusable.
     pub fn new(config: &AggregationConfig, services: &Arc<ClusterServices>) -> Result<Aggregation, TlsError> {
-        extension::client_tls(config, None, true)?;
         Ok(Aggregation {
+            _identity: extension::client_tls(config, None, true)?,
             config: config.clone(),
             services: Arc::clone(services),
             known: RwLock::default(),

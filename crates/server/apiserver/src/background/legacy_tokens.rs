@@ -5,6 +5,7 @@ use super::work_queue::WorkQueue;
 use pintle_auth::UsedSecret;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::Status;
+use pintle_retry::is_line_due;
 use std::sync::Arc;
 
 /// How often a write is tried while other clients change the Secret.
@@ -18,7 +19,9 @@ pub(super) async fn run(server: Arc<Server>) {
         if let Err(status) = queue.run(label(&server, &used)).await {
             queue.retry();
             let UsedSecret { namespace, name, .. } = &used;
-            tracing::warn!(namespace, name, %status, "label with the last use of a service account token not written");
+            if is_line_due!((namespace, name)) {
+                tracing::warn!(namespace, name, %status, "label with the last use of a service account token not written");
+            }
         }
     }
 }

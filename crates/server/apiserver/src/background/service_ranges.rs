@@ -3,11 +3,15 @@
 
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Status, Value};
+use pintle_retry::LogLimit;
 use std::sync::Arc;
+use std::time::Duration;
 
 const NAME: &str = "kubernetes";
 
-/// Adds the second CIDR. All other differences from the flag are left to the operator.
+static MISMATCHES: LogLimit = LogLimit::new(Duration::from_secs(60 * 60));
+
+/// Adds the second CIDR. All other differences from the flag are reported, and left to the operator.
 pub(super) async fn extend(server: &Arc<Server>) {
     if let Err(status) = try_extend(server).await {
         tracing::warn!(%status, "default ServiceCIDR update to dual-stack failed; retrying later");
@@ -29,6 +33,14 @@ async fn try_extend(server: &Arc<Server>) -> Result<(), Status> {
     let stored = found.items_at(&["spec", "cidrs"]);
     let lacks_second_family = configured.len() >= 2 && stored == &configured[..1];
     if !lacks_second_family {
+        if stored != configured.as_slice() && !configured.is_empty() && MISMATCHES.is_due(NAME) {
+            let stored = Vec::from_iter(found.texts_at(&["spec", "cidrs"])).join(",");
+            tracing::warn!(
+                stored,
+                "--service-cluster-ip-range differs from the ServiceCIDR kubernetes, which stays in force; correct the flag, \
+                 or add a ServiceCIDR"
+            );
+        }
         return Ok(());
     }
 

@@ -12,6 +12,7 @@ mod configuration;
 mod front_proxy;
 pub(crate) mod jwt;
 mod oidc;
+mod rejection;
 pub(crate) mod service_account;
 mod token;
 mod token_file;
@@ -186,7 +187,7 @@ async fn identify(
 
     trace::failed(received, &rejected);
     for reason in rejected {
-        tracing::debug!(%reason, address = %received.client.address, "credential rejected; responding with 401");
+        reason.log(received);
     }
     Err(AuthenticationResult::Error)
 }

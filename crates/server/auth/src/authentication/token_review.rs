@@ -5,6 +5,7 @@
 use super::{TokenError, TokenUser, Tokens, bearer};
 use pintle_identity::user_info;
 use pintle_meta::{Map, Status, Value};
+use pintle_retry::is_line_due;
 
 /// The TokenReview `document` with its status. A token that kube-apiserver would not find in an
 /// `Authorization` header, such as a blank, is invalid here. There it is reported as the user
@@ -43,7 +44,9 @@ fn check_audiences(found: &TokenUser, audiences: &[String]) -> Result<(), Status
         return Ok(());
     }
 
-    tracing::error!(requested = ?audiences, found = ?found.audiences, "token is for other audiences");
+    if is_line_due!(()) {
+        tracing::error!(requested = ?audiences, found = ?found.audiences, "token is for other audiences");
+    }
     Err(Status::internal("error validating audiences"))
 }
 

@@ -12,6 +12,7 @@ use pintle_config::{EgressSelector, Network, TokenWebhookConfig};
 use pintle_identity::User;
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Value};
+use pintle_retry::is_line_due;
 use pintle_sources::Sources;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError, WebhookRetry};
 use pintle_watchcache::{Caches, TtlCache};
@@ -75,7 +76,9 @@ impl TokenWebhook {
             Ok(status) => status,
             Err(error) => {
                 let error = without_token(error.to_string(), token);
-                tracing::error!(error, "token webhook request failed; rejecting the token");
+                if is_line_due!(()) {
+                    tracing::error!(error, "token webhook request failed; rejecting the token");
+                }
                 return Err(TokenError(error));
             }
         };
@@ -113,7 +116,13 @@ fn without_token(error: String, token: &str) -> String {
     if token.is_empty() {
         return error;
     }
-    error.replace(token, "[token]")
+    let error = error.replace(token, "[token]");
+    // A long response is cut off, perhaps within the token.
+    if super::rejection::quotes(&error, token) {
+        "the response quotes a part of the token".to_owned()
+    } else {
+        error
+    }
 }
 
 const KIND: &str = "TokenReview";

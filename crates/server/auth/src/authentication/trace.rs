@@ -1,9 +1,8 @@
 //! Steps of authentication in the trace of a request.
 
-use super::{Rejected, bearer};
-use pintle_context::{Received, Sensitivity, Step, Verdict, Warnings};
+use super::Rejected;
+use pintle_context::{Received, Sensitivity, Step, Verdict};
 use pintle_identity::User;
-use std::borrow::Cow;
 use std::sync::Arc;
 
 const STAGE: &str = "authentication";
@@ -26,13 +25,8 @@ pub(super) fn failed(received: &Received, rejected: &[Rejected]) {
         step.note(Sensitivity::None, "the request has none, and anonymous requests are not accepted");
     }
 
-    let headers = &received.head.headers;
-    let in_subprotocol = bearer::websocket_token(headers).ok().flatten().map(Cow::Owned);
-    let tokens = [bearer::token(headers, &Warnings::default()), in_subprotocol];
-    for reason in rejected.iter().map(Rejected::to_string) {
-        // The error of a token webhook is any text.
-        let quotes_token = tokens.iter().flatten().any(|token| quotes(&reason, token));
-        step.note(Sensitivity::None, if quotes_token { "invalid bearer token" } else { &reason });
+    for reason in rejected {
+        step.note(Sensitivity::None, reason.without_credentials(received));
     }
 }
 
@@ -47,28 +41,5 @@ pub(crate) fn describe_user(step: &mut Step<'_>, user: &User) {
     if !user.extra.is_empty() {
         let keys: Vec<&str> = user.extra.iter().map(|(key, _)| key.as_str()).collect();
         step.note(Sensitivity::None, format_args!("extra keys: {}", keys.join(", ")));
-    }
-}
-
-/// Whether `text` has a piece of the token. Of a long token, only pieces at both ends are looked for.
-fn quotes(text: &str, token: &str) -> bool {
-    const PIECE: usize = 8;
-    const PIECES_MAX: usize = 64;
-
-    let length = PIECE.min(token.len()).max(1);
-    let pieces = || token.as_bytes().chunks_exact(length);
-    let mut ends = pieces().take(PIECES_MAX).chain(pieces().rev().take(PIECES_MAX));
-    ends.any(|piece| text.as_bytes().windows(length).any(|window| window == piece))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn whole_and_shortened_tokens_are_found_in_errors() {
-        assert!(quotes("unknown token abc", "abc"));
-        assert!(quotes("unknown token 0123456789...", "0123456789abcdefghij"));
-        assert!(!quotes("token has expired", "0123456789abcdefghij"));
     }
 }

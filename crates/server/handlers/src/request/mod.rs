@@ -41,6 +41,7 @@ use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_flowcontrol::memory::RequestMemory;
 use pintle_flowcontrol::priority::Permit;
 use pintle_meta::Status;
+use pintle_retry::is_line_due;
 use pintle_transport::{ClientConnection, Handler, Incoming, Response, response};
 use receive::Rejected;
 use std::pin::pin;
@@ -187,7 +188,9 @@ async fn audit_failure(open: &mut OpenRequest) -> Option<Outcome<Result<Response
         Ok(()) => None,
         Err(NotStored::DeadlineExceeded) => Some(Outcome::TimedOut),
         Err(error @ NotStored::Failed) => {
-            tracing::error!(audit_id = %open.audit_id, "audit event could not be stored; responding with 500");
+            if is_line_due!(()) {
+                tracing::error!(audit_id = %open.audit_id, "audit event could not be stored; responding with 500");
+            }
             metrics::counter!("apiserver_audit_requests_rejected_total").increment(1);
 
             let response = respond::internal_error(&open.head.uri, &error.to_string());
@@ -274,7 +277,9 @@ async fn handle(
         }
         Err(Unauthorized::Status(status)) => Err(status),
         Err(Unauthorized::Error(error)) => {
-            tracing::warn!(%error, path = head.uri.path(), "authorization failed; responding with 500");
+            if is_line_due!(()) {
+                tracing::warn!(%error, path = head.uri.path(), "authorization failed; responding with 500");
+            }
             Ok(respond::internal_error(&head.uri, &error))
         }
     }

@@ -81,6 +81,8 @@ impl Span {
 #[derive(Clone, Debug, Default)]
 pub struct KeyIndex {
     keys: KeyMap<IndexEntry>,
+    /// Number of keys whose last version is no deletion.
+    existing: usize,
     keeps_values: bool,
     /// The sizes of the measured directories, by the first segment of their keys.
     directories: BTreeMap<Vec<u8>, DirectorySize>,
@@ -131,7 +133,7 @@ impl KeyIndex {
     /// An empty index. With `keeps_values` it holds the current value of each key without a lease, in an allocation of
     /// exactly its size, until [`KeyIndex::release_values`] finds that nobody shares it.
     pub fn new(keeps_values: bool) -> KeyIndex {
-        KeyIndex { keys: KeyMap::default(), keeps_values, directories: BTreeMap::new() }
+        KeyIndex { keys: KeyMap::default(), existing: 0, keeps_values, directories: BTreeMap::new() }
     }
 
     /// From now on, keeps the sizes of exactly these directories. A new one is counted, which visits all its keys.
@@ -210,6 +212,9 @@ impl KeyIndex {
             None => self.keys.insert(&record.key, IndexEntry::new(version, bytes, kept_value)),
         }
 
+        self.existing += usize::from(!version.is_deletion());
+        self.existing -= usize::from(replaced_bytes > 0);
+
         if let Some(size) = first_segment(&record.key).and_then(|name| self.directories.get_mut(name)) {
             size.current -= replaced_bytes;
             size.history += replaced_bytes;
@@ -279,6 +284,11 @@ impl KeyIndex {
             }
         }
         keys.next().map(|(key, _)| key.to_bytes())
+    }
+
+    /// Number of keys that exist now.
+    pub fn existing(&self) -> usize {
+        self.existing
     }
 
     /// Number of keys in the index.

@@ -18,6 +18,7 @@ use pintle_wire::pintle::command::LeaseRevoke;
 use pintle_wire::pintle::command::command::Command;
 use pintle_wire::pintle::peer as wire;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -201,7 +202,10 @@ impl Inner {
             let granted = self.granted(id)?;
             let renewal = self.lease_expiry.deadlines.lock().renew(leadership.term, granted, Instant::now());
             match renewal {
-                Renewal::Renewed => return Ok(granted.lease.ttl),
+                Renewal::Renewed => {
+                    self.counters.renewed_leases.fetch_add(1, Ordering::Relaxed);
+                    return Ok(granted.lease.ttl);
+                }
                 // The loop renews it again afterwards, because it may have expired meanwhile.
                 Renewal::Checkpointed(number) => self.commit_renewal(id, number).await?,
                 Renewal::Ending(ended) => match timeout(REVOCATION_TIMEOUT, ended).await {
@@ -360,7 +364,11 @@ impl Inner {
 
         let applied = self.propose_internal(Command::LeaseRevoke(LeaseRevoke { id })).await?;
         match self.command_response(applied) {
-            Ok(_) | Err(NodeError::Storage(Error::LeaseNotFound)) => Ok(()),
+            Ok(_) => {
+                self.counters.expired_leases.fetch_add(1, Ordering::Relaxed);
+                Ok(())
+            }
+            Err(NodeError::Storage(Error::LeaseNotFound)) => Ok(()),
             Err(error) => Err(error),
         }
     }

@@ -57,7 +57,9 @@ pub(super) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<W
         }
 
         let outcome = inner.confirm_read().await;
-        if outcome.is_ok() && inner.is_starting() && inner.keeps_up() {
+        if outcome.is_err() {
+            inner.counters.failed_read_indexes.fetch_add(1, Ordering::Relaxed);
+        } else if inner.is_starting() && inner.keeps_up() {
             inner.reads.has_caught_up.store(true, Ordering::Relaxed);
         }
         for sender in waiting {

@@ -13,6 +13,9 @@ use tokio::time::Instant;
 
 /// Name and sorted label names of each metric that has labels, for the reference.
 pub const METRIC_LABELS: &[(&str, &[&str])] = &[
+    ("etcd_cluster_version", &["cluster_version"]),
+    ("etcd_network_active_peers", &["Local", "Remote"]),
+    ("etcd_network_known_peers", &["Local", "Remote"]),
     ("etcd_network_peer_received_bytes_total", &["From"]),
     ("etcd_network_peer_sent_bytes_total", &["To"]),
     ("etcd_network_peer_sent_failures_total", &["To"]),
@@ -44,6 +47,7 @@ pub fn describe() {
     describe_gauge!("etcd_server_is_learner", "Whether this member is a learner.");
     describe_gauge!("etcd_server_id", "ID of this member, as a label.");
     describe_gauge!("etcd_server_version", "Version of etcd's API that is served, as a label.");
+    describe_gauge!("etcd_cluster_version", "Major and minor version of etcd's API, as a label.");
     describe_counter!("etcd_server_leader_changes_seen_total", "Number of leader changes.");
 
     describe_counter!("etcd_server_proposals_committed_total", "Index of the last committed log entry.");
@@ -57,6 +61,8 @@ pub fn describe() {
     describe_histogram!(LOG_SYNC, "Duration of log syncs in seconds.");
     describe_histogram!(STATE_WRITE, "Duration of writes to the state database in seconds.");
 
+    describe_gauge!("etcd_network_known_peers", "1 for each member of the cluster.");
+    describe_gauge!("etcd_network_active_peers", "Whether another member responds.");
     describe_histogram!(ROUND_TRIP, "Round-trip time to another member in seconds.");
     describe_counter!("etcd_network_peer_sent_bytes_total", "Bytes sent to another member.");
     describe_counter!("etcd_network_peer_received_bytes_total", "Bytes received from another member.");
@@ -86,7 +92,24 @@ pub fn describe() {
     describe_gauge!("etcd_debugging_mvcc_current_revision", "Current revision.");
     describe_gauge!("etcd_debugging_mvcc_compact_revision", "Compact revision.");
     describe_gauge!("etcd_debugging_mvcc_watcher_total", "Watches.");
-    describe_gauge!("etcd_debugging_lease_granted_total", "Number of leases.");
+    describe_gauge!("etcd_debugging_mvcc_keys_total", "Current keys.");
+    describe_gauge!("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of all written keys and values.");
+    describe_gauge!("etcd_debugging_auth_revision", "Revision of the users and roles.");
+    describe_gauge!("pintle_storage_leases", "Current leases.");
+
+    describe_counter!("etcd_debugging_lease_granted_total", "Granted leases.");
+    describe_counter!("etcd_debugging_lease_revoked_total", "Leases that were revoked, or have expired.");
+    describe_counter!(
+        "etcd_debugging_lease_renewed_total",
+        "Renewals of leases while this member was the leader."
+    );
+    describe_counter!(
+        "etcd_debugging_server_lease_expired_total",
+        "Leases that have expired while this member was the leader."
+    );
+    describe_counter!("etcd_mvcc_put_total", "Written keys.");
+    describe_counter!("etcd_mvcc_delete_total", "Deleted keys.");
+    describe_counter!("etcd_server_read_indexes_failed_total", "Failed requests for a read index.");
 
     describe_gauge!(
         "pintle_storage_disk_stalled",
@@ -169,6 +192,9 @@ pub(super) struct NodeCounters {
     pub(super) failed: AtomicU64,
     pub(super) comparisons: AtomicU64,
     pub(super) scrubs: AtomicU64,
+    pub(super) renewed_leases: AtomicU64,
+    pub(super) expired_leases: AtomicU64,
+    pub(super) failed_read_indexes: AtomicU64,
 }
 
 /// Counts a proposal as in flight while it exists.
@@ -204,6 +230,8 @@ impl Node {
         gauge!("etcd_server_is_learner").set(flag(self.is_learner()));
         gauge!("etcd_server_id", "server_id" => format!("{:x}", self.identity().member)).set(1.0);
         gauge!("etcd_server_version", "server_version" => super::ETCD_VERSION).set(1.0);
+        let (minor_version, _) = super::ETCD_VERSION.rsplit_once('.').expect("it has three parts");
+        gauge!("etcd_cluster_version", "cluster_version" => minor_version).set(1.0);
         counter!("etcd_server_leader_changes_seen_total").absolute(load(&counters.leaders));
 
         counter!("etcd_server_proposals_committed_total").absolute(progress.committed);
@@ -217,7 +245,18 @@ impl Node {
         gauge!("etcd_debugging_mvcc_current_revision").set(self.revision() as f64);
         gauge!("etcd_debugging_mvcc_compact_revision").set(self.compacted() as f64);
         gauge!("etcd_debugging_mvcc_watcher_total").set(store.watchers() as f64);
-        gauge!("etcd_debugging_lease_granted_total").set(store.lease_count() as f64);
+        gauge!("etcd_debugging_mvcc_keys_total").set(store.key_count() as f64);
+        gauge!("etcd_debugging_mvcc_total_put_size_in_bytes").set(load(&store.counters().put_bytes) as f64);
+        gauge!("etcd_debugging_auth_revision").set(self.rights().state().revision as f64);
+        gauge!("pintle_storage_leases").set(store.lease_count() as f64);
+
+        counter!("etcd_debugging_lease_granted_total").absolute(load(&store.counters().granted_leases));
+        counter!("etcd_debugging_lease_revoked_total").absolute(load(&store.counters().revoked_leases));
+        counter!("etcd_debugging_lease_renewed_total").absolute(load(&counters.renewed_leases));
+        counter!("etcd_debugging_server_lease_expired_total").absolute(load(&counters.expired_leases));
+        counter!("etcd_mvcc_put_total").absolute(load(&store.counters().puts));
+        counter!("etcd_mvcc_delete_total").absolute(load(&store.counters().deletions));
+        counter!("etcd_server_read_indexes_failed_total").absolute(load(&counters.failed_read_indexes));
 
         gauge!("pintle_storage_log_bytes").set(self.log_bytes() as f64);
         let disk = self.inner.disk_size();
@@ -229,6 +268,7 @@ impl Node {
 
         counter!("pintle_storage_comparisons_total").absolute(load(&counters.comparisons));
         for member in self.inner.consensus.members() {
+            gauge!("etcd_network_known_peers", &self.inner.labels_of_link(member.id)).set(1.0);
             let id = format!("{:x}", member.id);
             gauge!("pintle_storage_corrupt", "member" => id).set(flag(member.member.corrupt));
         }
@@ -259,6 +299,10 @@ impl Node {
 }
 
 impl Inner {
+    fn labels_of_link(&self, remote: u64) -> [(&'static str, String); 2] {
+        [("Local", format!("{:x}", self.identity.member)), ("Remote", format!("{remote:x}"))]
+    }
+
     /// Size in bytes that the data can reach: the quota or, without one, what the disk has space for.
     pub(super) fn size_limit(&self) -> u64 {
         match self.resource_limits.quota_bytes {
@@ -288,9 +332,12 @@ pub(super) async fn measure_round_trips(inner: Arc<Inner>) {
             let register = || histogram!(ROUND_TRIP, "To" => format!("{:x}", other.id));
             let histogram = histograms.entry(other.id).or_insert_with(register).clone();
             let peer = inner.peers.peer(other.id, &other.member);
+            let active = gauge!("etcd_network_active_peers", &inner.labels_of_link(other.id));
             async move {
                 let started = Instant::now();
-                if peer.introduce().await.is_ok() {
+                let has_responded = peer.introduce().await.is_ok();
+                active.set(u8::from(has_responded));
+                if has_responded {
                     histogram.record(started.elapsed().as_secs_f64());
                 }
             }

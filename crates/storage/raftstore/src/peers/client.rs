@@ -33,6 +33,8 @@ use tonic::{Request, Response, Status, Streaming};
 pub struct GrpcTransport {
     tls: Option<Arc<MemberTls>>,
     advice: TlsAdvice,
+    /// The URLs that are used in place of stored ones, by those.
+    moved_urls: HashMap<String, String>,
 }
 
 impl GrpcTransport {
@@ -53,18 +55,32 @@ impl GrpcTransport {
     pub fn with_revocations(tls: PeerTls, listener: Option<ServerTls>) -> Result<GrpcTransport, ConfigError> {
         let advice = TlsAdvice::new(&tls);
         if tls == PeerTls::default() {
-            return Ok(GrpcTransport { tls: None, advice });
+            return Ok(GrpcTransport { tls: None, advice, moved_urls: HashMap::new() });
         }
 
         let tls = Arc::new(MemberTls::load(tls)?.with_revocations(listener));
-        Ok(GrpcTransport { tls: Some(tls), advice })
+        Ok(GrpcTransport { tls: Some(tls), advice, moved_urls: HashMap::new() })
+    }
+
+    /// Connects to the value of an entry wherever a member has its key as a peer URL. So members that have all moved
+    /// find the quorum that they need to store their new URLs.
+    #[must_use]
+    pub fn with_moved_urls(self, moved_urls: HashMap<String, String>) -> GrpcTransport {
+        GrpcTransport { moved_urls, ..self }
+    }
+
+    fn address(&self, url: &str) -> Option<Endpoint> {
+        let parsed = Endpoint::parse(self.moved_urls.get(url).map_or(url, String::as_str));
+        parsed
+            .inspect_err(|error| tracing::warn!(%error, "can't use this member address; trying the next one"))
+            .ok()
     }
 }
 
 impl raft::Transport for GrpcTransport {
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, wire::IntroduceResponse> {
         Box::pin(async move {
-            let addresses = urls.iter().filter_map(|url| parse_address(url)).collect();
+            let addresses = urls.iter().filter_map(|url| self.address(url)).collect();
             let connection = PeerConnection::new(addresses, self.tls.clone());
             let (transport, origin) = connection.transport().await?;
             let mut client = PeerClient::with_origin(transport, origin);
@@ -82,9 +98,7 @@ impl raft::Transport for GrpcTransport {
     }
 
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers> {
-        let tls = self.tls.clone();
-        let advice = self.advice;
-        Arc::new(GrpcPeers { tls, advice, cluster, member, known: Mutex::default() })
+        Arc::new(GrpcPeers { transport: self.clone(), cluster, member, known: Mutex::default() })
     }
 }
 
@@ -92,8 +106,7 @@ impl raft::Transport for GrpcTransport {
 /// previous URLs are tried, too.
 #[derive(Debug)]
 struct GrpcPeers {
-    tls: Option<Arc<MemberTls>>,
-    advice: TlsAdvice,
+    transport: GrpcTransport,
     cluster: u64,
     member: u64,
     known: Mutex<HashMap<u64, KnownMember>>,
@@ -142,7 +155,7 @@ impl Peers for GrpcPeers {
         // the new ones.
         let previous_urls = previous.into_iter().flat_map(|previous| &previous.urls);
         let urls = member.peer_urls.iter().chain(previous_urls.filter(|url| !member.peer_urls.contains(url)));
-        let addresses: Vec<Endpoint> = urls.filter_map(|url| parse_address(url)).collect();
+        let addresses: Vec<Endpoint> = urls.filter_map(|url| self.transport.address(url)).collect();
 
         let reachability = previous.map_or_else(
             || Arc::new(Reachability::new(id)),
@@ -150,9 +163,9 @@ impl Peers for GrpcPeers {
         );
         let peer = Arc::new(GrpcPeer {
             credentials: Credentials::new(self.cluster, self.member, id),
-            connection: PeerConnection::new(addresses.clone(), self.tls.clone()),
-            bulk_connection: PeerConnection::new(addresses, self.tls.clone()),
-            advice: self.advice,
+            connection: PeerConnection::new(addresses.clone(), self.transport.tls.clone()),
+            bulk_connection: PeerConnection::new(addresses, self.transport.tls.clone()),
+            advice: self.transport.advice,
             reachability,
             traffic: PeerTraffic::new(id),
             read_index_stream: Mutex::default(),
@@ -172,16 +185,6 @@ fn read_status(status: &Status, advice: TlsAdvice) -> PeerError {
         }
         (PeerError::Unreachable(_), Some(source)) => PeerError::Unreachable(advice.explain_broken(source)),
         (error, _) => error,
-    }
-}
-
-fn parse_address(url: &str) -> Option<Endpoint> {
-    match Endpoint::parse(url) {
-        Ok(address) => Some(address),
-        Err(error) => {
-            tracing::warn!(%error, "can't use this member address; trying the next one");
-            None
-        }
     }
 }
 

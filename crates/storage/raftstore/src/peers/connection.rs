@@ -11,10 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Age from which a rejected connection is replaced. Without it, each heartbeat would cost a handshake.
+const REJECTED_AGE_MIN: Duration = Duration::from_secs(1);
 
 /// Connection to a member at any of its URLs.
 #[derive(Debug)]
@@ -27,6 +30,8 @@ pub(super) struct PeerConnection {
 #[derive(Debug, Default)]
 struct State {
     attempt: Option<Attempt>,
+    /// The URL at which another member has responded last. It is tried after the others.
+    wrong_origin: Option<Uri>,
     /// Each establishes a connection, and then drives it.
     tasks: JoinSet<()>,
 }
@@ -38,6 +43,7 @@ type Attempt = watch::Receiver<Option<Result<Open, PeerError>>>;
 struct Open {
     transport: Transport,
     origin: Uri,
+    opened: Instant,
 }
 
 impl std::fmt::Debug for Open {
@@ -65,14 +71,16 @@ impl PeerConnection {
         Ok((open.transport, open.origin))
     }
 
-    /// Records that another member responds on this connection. If it does not use the first URL, it is closed, so that
-    /// the first one is tried again.
+    /// Records that another member responds on this connection. It is given up, so that its name is resolved again.
     pub(super) fn note_wrong_member(&self) {
-        let first = self.addresses.first().map(|address| &address.origin);
-        self.state.lock().attempt.take_if(|attempt| match &*attempt.borrow() {
-            Some(Ok(open)) => Some(&open.origin) != first,
-            Some(Err(_)) | None => false,
-        });
+        let mut state = self.state.lock();
+        let outcome = state.attempt.as_ref().and_then(|attempt| attempt.borrow().clone());
+        if let Some(Ok(open)) = outcome
+            && open.opened.elapsed() >= REJECTED_AGE_MIN
+        {
+            state.attempt = None;
+            state.wrong_origin = Some(open.origin);
+        }
     }
 
     /// Returns the last attempt, or starts a new one if that has failed or its connection is closed.
@@ -87,8 +95,11 @@ impl PeerConnection {
         // A `JoinSet` keeps finished tasks until they are joined.
         while state.tasks.try_join_next().is_some() {}
 
+        let mut addresses = self.addresses.clone();
+        addresses.sort_by_key(|address| state.wrong_origin.as_ref() == Some(&address.origin));
+
         let (outcome, attempt) = watch::channel(None);
-        state.tasks.spawn(connect_and_drive(self.addresses.clone(), self.tls.clone(), outcome));
+        state.tasks.spawn(connect_and_drive(addresses, self.tls.clone(), outcome));
         state.attempt.insert(attempt).clone()
     }
 }
@@ -136,7 +147,10 @@ async fn connect(addresses: &[Endpoint], tls: Option<&Arc<MemberTls>>) -> Result
 
         match timeout(CONNECT_TIMEOUT, dial(address, tls)).await {
             Ok(Ok((transport, driver))) => {
-                return Ok((Open { transport, origin: address.origin.clone() }, driver));
+                return Ok((
+                    Open { transport, origin: address.origin.clone(), opened: Instant::now() },
+                    driver,
+                ));
             }
             Ok(Err(error)) => why = with_advice(&error, format!("{address}: {error}")),
             Err(_) => why = format!("{address}: connection timed out"),

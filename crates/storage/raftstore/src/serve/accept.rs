@@ -6,10 +6,9 @@ use crate::call_memory::{Client, ConnectionInfo, FlowsByName};
 use crate::node::Node;
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream::{self, Stream, StreamExt};
-use parking_lot::Mutex;
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
-use pintle_tls::{Certificate, ServerTls};
-use std::collections::HashMap;
+use pintle_socket::{Callers, OpenConnections, accept, accept_unix};
+use pintle_tls::{Certificate, ServerTls, log_failed_handshake};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::Pin;
@@ -19,7 +18,6 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
@@ -32,11 +30,6 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const HANDSHAKES_MAX: usize = 1024;
 /// Accepted connections waiting for the server.
 const WAITING_MAX: usize = 64;
-
-/// Interval between log messages about the same address.
-const SILENCE: Duration = Duration::from_secs(10 * 60);
-/// Maximum number of stored addresses.
-const ADDRESSES_MAX: usize = 256;
 
 trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
@@ -110,10 +103,8 @@ pub(super) fn incoming(
     // Also for a URL without TLS, because the lists of the peer URLs apply to outgoing connections, too.
     let revoking = tls.clone().filter(ServerTls::has_crl);
     let tls = if uses_tls { tls } else { None };
-    let rejections = Arc::default();
     let memory = memory.map(|(budget, node)| ListenerMemory { budget, node, flows: Arc::default() });
-    let accepting =
-        Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };
+    let accepting = Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), memory };
 
     let stopped = stop.clone();
     let mut task = JoinSet::new();
@@ -140,7 +131,6 @@ struct Accepting {
     tls: Option<ServerTls>,
     ready: mpsc::Sender<Connection>,
     handshakes: TaskTracker,
-    rejections: Arc<Rejections>,
     memory: Option<ListenerMemory>,
 }
 
@@ -153,29 +143,27 @@ struct ListenerMemory {
 
 impl Accepting {
     async fn run(self) {
+        // Only the listeners for clients have a budget.
+        let callers = if self.memory.is_some() {
+            Callers::Clients
+        } else {
+            Callers::MembersOrProbes(OpenConnections::default())
+        };
         loop {
-            match self.accept().await {
-                Ok((connection, client)) => self.handshake(connection, client).await,
-                Err(error) => {
-                    // Probably out of file descriptors: wait until connections are closed.
-                    tracing::warn!(%error, url = %self.url, "can't accept a connection; trying again");
-                    tokio::time::sleep(Duration::from_millis(100)).await;
-                }
-            }
+            let (connection, client) = self.accept(&callers).await;
+            self.handshake(connection, client).await;
         }
     }
 
     /// Accepts the next connection and returns it with the client's address.
-    async fn accept(&self) -> io::Result<(Box<dyn Duplex>, IpAddr)> {
+    async fn accept(&self, callers: &Callers) -> (Box<dyn Duplex>, IpAddr) {
         match &self.socket {
             Listening::Tcp(socket) => {
-                let (stream, client) = socket.accept().await?;
-                stream.set_nodelay(true)?;
-                Ok((Box::new(stream), client.ip()))
+                let (stream, client) = accept(socket, callers).await;
+                (Box::new(callers.count(stream)), client.ip())
             }
             Listening::Unix(_, socket) => {
-                let (stream, _) = socket.accept().await?;
-                Ok((Box::new(stream), Ipv4Addr::LOCALHOST.into()))
+                (Box::new(callers.count(accept_unix(socket, callers).await)), Ipv4Addr::LOCALHOST.into())
             }
         }
     }
@@ -194,7 +182,6 @@ impl Accepting {
         let config = tls.current().await;
         let tls = tls.clone();
         let ready = self.ready.clone();
-        let rejections = Arc::clone(&self.rejections);
         let url = Arc::clone(&self.url);
         let memory = self.memory.clone();
 
@@ -208,7 +195,7 @@ impl Accepting {
                     let stream = tracked.guard(stream);
                     pass_on(&ready, Connection::new(Box::new(stream), client, name, memory.as_ref())).await
                 }
-                Ok(Err(error)) => rejections.log(client, &url, &error),
+                Ok(Err(error)) => log_failed_handshake(client, &url, &error),
                 Err(_) => tracing::debug!(%client, %url, "connection closed: TLS handshake timed out"),
             }
         });
@@ -284,64 +271,5 @@ impl AsyncWrite for Connection {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(cx)
-    }
-}
-
-/// Logs failed TLS handshakes, so that operators notice missing certificates. Clients retry forever, so each address is
-/// logged at most once per interval.
-///
-/// Addresses of rejected clients and the time when each was logged.
-#[derive(Debug, Default)]
-struct Rejections(Mutex<HashMap<IpAddr, Instant>>);
-
-impl Rejections {
-    /// Logs that the listener at `url` rejected a client.
-    fn log(&self, client: IpAddr, url: &str, error: &io::Error) {
-        let reason = pintle_tls::tls_error_text(error).unwrap_or_else(|| error.to_string());
-        // Load balancers check ports by connecting and disconnecting.
-        let is_probe = matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);
-
-        if !is_probe && self.is_due(client, Instant::now()) {
-            tracing::warn!(%client, url, reason, "connection rejected: TLS handshake failed");
-        } else {
-            tracing::debug!(%client, url, reason, "connection rejected: TLS handshake failed");
-        }
-    }
-
-    fn is_due(&self, client: IpAddr, now: Instant) -> bool {
-        let mut logged = self.0.lock();
-        if logged.get(&client).is_some_and(|at| now < *at + SILENCE) {
-            return false;
-        }
-
-        if logged.len() >= ADDRESSES_MAX {
-            logged.retain(|_, at| now < *at + SILENCE);
-        }
-        if logged.len() >= ADDRESSES_MAX {
-            return false;
-        }
-
-        logged.insert(client, now);
-        true
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn logs_an_address_once_per_interval() {
-        let rejections = Rejections::default();
-        let now = Instant::now();
-        let address = |number: usize| IpAddr::from([10, 0, (number / 256) as u8, (number % 256) as u8]);
-
-        assert!(rejections.is_due(address(0), now));
-        assert!(!rejections.is_due(address(0), now + SILENCE / 2));
-        assert!(rejections.is_due(address(0), now + SILENCE));
-
-        let logged = (1..1000).filter(|number| rejections.is_due(address(*number), now + SILENCE));
-        assert_eq!(logged.count(), ADDRESSES_MAX - 1);
-        assert!(rejections.is_due(address(999), now + 2 * SILENCE), "the other addresses have expired");
     }
 }

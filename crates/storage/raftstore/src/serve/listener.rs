@@ -3,15 +3,13 @@
 use super::request_filter::HostWhitelist;
 use crate::node::Node;
 use pintle_flowcontrol::memory::MemoryBudget;
+use pintle_socket::{BACKLOG, Port, PortOptions};
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixSocket, UnixStream};
-
-/// Connections that may wait to be accepted. The kernel lowers it to its maximum, `net.core.somaxconn`.
-const BACKLOG: u32 = i32::MAX as u32;
+use tokio::net::{TcpListener, UnixListener, UnixSocket, UnixStream};
 
 /// A bound socket. It listens only when it is served: until then, connections are refused immediately instead of
 /// waiting for a member that is still starting.
@@ -28,7 +26,7 @@ pub struct Listener {
 
 #[derive(Debug)]
 pub(super) enum Socket {
-    Tcp(TcpSocket),
+    Tcp(Port),
     Unix(SocketFile, UnixListener),
 }
 
@@ -60,6 +58,14 @@ impl Listener {
     /// # Errors
     /// [`ListenError`].
     pub async fn bind(url: &str) -> Result<Listener, ListenError> {
+        Listener::bind_among(url, &[]).await
+    }
+
+    /// Like [`bind`](Self::bind), for one of the URLs of a flag.
+    ///
+    /// # Errors
+    /// [`ListenError`].
+    pub async fn bind_among(url: &str, all: &[String]) -> Result<Listener, ListenError> {
         let io_error = |source| ListenError::Io { url: url.to_owned(), source };
         let hosts = HostWhitelist::default();
 
@@ -88,10 +94,10 @@ impl Listener {
         }
         .map_err(|_| invalid("its host must be an IP address or localhost, and it must have a port"))?;
 
-        let socket = bind_tcp(address).map_err(io_error)?;
-        let address = socket.local_addr().map_err(io_error)?;
+        let port = bind_port(address, all).map_err(io_error)?;
+        let address = port.address;
         Ok(Listener {
-            socket: Socket::Tcp(socket),
+            socket: Socket::Tcp(port),
             tls,
             hosts,
             memory: None,
@@ -121,30 +127,22 @@ impl Listener {
     }
 }
 
-fn bind_tcp(address: SocketAddr) -> io::Result<TcpSocket> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    // Without SO_REUSEADDR no other process can bind the port before `listen`. With it, a process can be restarted
-    // while closed connections of the previous one are in TIME_WAIT.
-    let Err(error) = socket.bind(address) else { return Ok(socket) };
-    if error.kind() != io::ErrorKind::AddrInUse {
-        return Err(error);
-    }
-
-    socket.set_reuseaddr(true)?;
-    socket.bind(address)?;
-    Ok(socket)
+/// Binds the address of one of `all` URLs. `0.0.0.0` leaves IPv6 to another URL with the same port, such as `http://[::1]:2379`.
+///
+/// # Errors
+/// Those of the operating system.
+pub fn bind_port(address: SocketAddr, all: &[String]) -> io::Result<Port> {
+    let end_with_ipv6 = format!("]:{}", address.port());
+    let leaves_ipv6 =
+        address.is_ipv4() && all.iter().any(|url| url.trim_end_matches('/').ends_with(&end_with_ipv6));
+    Port::bind(address, PortOptions { leaves_ipv6, ..PortOptions::default() })
 }
 
 impl Socket {
     /// Starts listening.
     pub(super) fn listen(self) -> io::Result<Listening> {
         Ok(match self {
-            Socket::Tcp(socket) => {
-                // Connections inherit this option, so that their TIME_WAIT does not block the port for the next
-                // process. It must be set first, because a waiting peer may connect as soon as the socket listens.
-                socket.set_reuseaddr(true)?;
-                Listening::Tcp(socket.listen(BACKLOG)?)
-            }
+            Socket::Tcp(port) => Listening::Tcp(port.listen()?),
             Socket::Unix(file, socket) => Listening::Unix(file, socket),
         })
     }

@@ -7,10 +7,9 @@ mod listener;
 mod memory;
 mod request_filter;
 
-pub use listener::{ListenError, Listener};
+pub use listener::{ListenError, Listener, bind_port};
 pub use pintle_tls::{
-    AllowedClients, CRL_METRIC_LABELS, ServerFiles as TlsFiles, ServerTls, TlsError, TlsProtocol,
-    TlsVersions, describe_crl_metrics,
+    AllowedClients, ServerFiles as TlsFiles, ServerTls, TlsError, TlsProtocol, TlsVersions,
 };
 pub use request_filter::HostWhitelist;
 

@@ -2,6 +2,7 @@
 
 use super::shared::{Shared, StoreState};
 use super::{ApplyResult, EntryContent, Store};
+use crate::counters::Counters;
 use crate::crash_point::CrashPoint;
 use crate::key_index::{Change, Span};
 use crate::log::EntryId;
@@ -114,7 +115,6 @@ fn apply_all(shared: &Shared, batch: EntryBatch) -> Result<BatchOutcome, ApplyEr
 
         outcome.compacted |= is_compaction;
         if let Some(changes) = changes {
-            shared.counters.changes.fetch_add(changes.len() as u64, Ordering::Relaxed);
             outcome.revisions.push(changes);
         }
         outcome.replies.push(reply);
@@ -162,7 +162,8 @@ fn apply_command(
 
     let leases =
         before.into_iter().map(|(id, before)| LeaseChange { before, after: lease_record(&inner.state, id) });
-    let leases = leases.filter(|change| change.before != change.after).collect();
+    let leases: Vec<_> = leases.filter(|change| change.before != change.after).collect();
+    count(&shared.counters, &changes, &leases);
 
     Ok(Outcome {
         is_compaction: is_compaction && result.is_ok(),
@@ -170,6 +171,25 @@ fn apply_command(
         changes: if changes.is_empty() { None } else { Some(changes.into()) },
         leases,
     })
+}
+
+fn count(counters: &Counters, changes: &[Change], leases: &[LeaseChange]) {
+    for Change { record, .. } in changes {
+        if record.version.is_deletion() {
+            counters.deletions.fetch_add(1, Ordering::Relaxed);
+        } else {
+            counters.puts.fetch_add(1, Ordering::Relaxed);
+            counters.put_bytes.fetch_add((record.key.len() + record.value.len()) as u64, Ordering::Relaxed);
+        }
+    }
+
+    for lease in leases {
+        if lease.before.is_none() {
+            counters.granted_leases.fetch_add(1, Ordering::Relaxed);
+        } else if lease.after.is_none() {
+            counters.revoked_leases.fetch_add(1, Ordering::Relaxed);
+        }
+    }
 }
 
 /// IDs of the leases that a command grants, revokes or checkpoints.

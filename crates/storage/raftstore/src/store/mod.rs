@@ -366,6 +366,11 @@ impl Store {
         self.shared.state.read().state.leases.granted(id)
     }
 
+    /// Number of keys.
+    pub fn key_count(&self) -> usize {
+        self.shared.state.read().state.index.existing()
+    }
+
     /// Number of leases.
     pub fn lease_count(&self) -> usize {
         self.shared.state.read().state.leases.count()

@@ -48,13 +48,19 @@ pub async fn dial(
             // As in etcd, the URL decides about TLS. Certificates may be configured before the URLs change to https.
             let tls = if *is_tls { Some(tls.ok_or(DialError::NoTls)?) } else { None };
 
-            let socket = TcpStream::connect((&**host, *port)).await?;
-            socket.set_nodelay(true)?;
-
+            let socket = connect_tcp(host, *port).await?;
             let Some(tls) = tls else { return http2_handshake(socket).await };
             http2_handshake(tls.connect(host, socket).await?).await
         }
     }
+}
+
+/// Begins with any address of the host, because the first one may accept each attempt, and then hang.
+async fn connect_tcp(host: &str, port: u16) -> io::Result<TcpStream> {
+    let mut addresses = pintle_socket::lookup_host(host, port).await?;
+    let first = rand::random_range(0..addresses.len());
+    addresses.rotate_left(first);
+    pintle_socket::connect(addresses).await
 }
 
 pub(crate) async fn http2_handshake(
@@ -99,7 +105,7 @@ impl MemberTls {
     /// The common name in the certificate of an `https://` endpoint. `None` unless it presents a trusted one.
     pub async fn common_name(&self, endpoint: &Endpoint) -> Option<String> {
         let EndpointTarget::Tcp { host, port, tls: true } = &endpoint.target else { return None };
-        let socket = TcpStream::connect((&**host, *port)).await.ok()?;
+        let socket = connect_tcp(host, *port).await.ok()?;
         let stream = self.client.connect(host, socket).await.ok()?;
         let leaf = stream.get_ref().1.peer_certificates()?.first()?.clone();
         Some(Certificate::parse(leaf).ok()?.subject().common_name.clone())

@@ -56,8 +56,8 @@ impl Format {
 /// Response header, as in etcdctl's JSON output.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct Header {
-    cluster_id: u64,
-    member_id: u64,
+    cluster_id: Id,
+    member_id: Id,
     #[serde(skip_serializing_if = "is_zero")]
     revision: i64,
     raft_term: u64,
@@ -66,12 +66,42 @@ pub(super) struct Header {
 impl Header {
     /// Converts the header of a response.
     pub(super) fn of(header: Option<&ResponseHeader>) -> Header {
+        Header::with_ids(header, false)
+    }
+
+    /// The same, with hexadecimal IDs if `is_hex`.
+    pub(super) fn with_ids(header: Option<&ResponseHeader>, is_hex: bool) -> Header {
         header.map_or_else(Header::default, |header| Header {
-            cluster_id: header.cluster_id,
-            member_id: header.member_id,
+            cluster_id: Id::new(header.cluster_id, is_hex),
+            member_id: Id::new(header.member_id, is_hex),
             revision: header.revision,
             raft_term: header.raft_term,
         })
+    }
+}
+
+/// The ID of a member or a cluster. In hexadecimal it is a string of JSON, which jq does not round.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Id {
+    number: u64,
+    is_hex: bool,
+}
+
+impl Id {
+    pub(super) fn new(number: u64, is_hex: bool) -> Id {
+        Id { number, is_hex }
+    }
+}
+
+impl Display for Id {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.is_hex { write!(formatter, "{:x}", self.number) } else { self.number.fmt(formatter) }
+    }
+}
+
+impl Serialize for Id {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.is_hex { serializer.collect_str(self) } else { serializer.serialize_u64(self.number) }
     }
 }
 
@@ -199,7 +229,8 @@ mod tests {
 
     #[test]
     fn fields_are_formatted_as_by_etcdctl() {
-        let header = Header { cluster_id: 7, member_id: 9, revision: 0, raft_term: 2 };
+        let header =
+            Header { cluster_id: Id::new(7, false), member_id: Id::new(9, false), revision: 0, raft_term: 2 };
         let fields = Fields::of(header).text("Name", "a").value("IsLearner", false).end();
         assert_eq!(
             fields.0,

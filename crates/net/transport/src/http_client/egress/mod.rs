@@ -7,7 +7,7 @@ mod http_connect;
 mod konnectivity;
 mod packet;
 
-use super::dialer::{AllowedAddresses, authority, connect_tcp};
+use super::dialer::{AllowedAddresses, authority};
 use super::{innermost_error, io_kind};
 use crate::TcpProxy;
 use crate::grpc::{GrpcClient, connect_unix};
@@ -66,7 +66,7 @@ pub(super) async fn grpc(socket: &Path, address: &str) -> io::Result<Tunnel> {
 }
 
 async fn connect_to(proxy: &TcpProxy) -> io::Result<Either<TcpStream, pintle_tls::Stream<TcpStream>>> {
-    let tcp = connect_tcp(AllowedAddresses::Anywhere, &proxy.host, proxy.port).await?;
+    let tcp = AllowedAddresses::Anywhere.connect(&proxy.host, proxy.port).await?;
     let Some(tls) = &proxy.tls else { return Ok(Either::Left(tcp)) };
 
     let name = proxy.server_name.as_deref().unwrap_or(&proxy.host);

@@ -5,12 +5,15 @@ use super::RepairOutcome;
 use pintle_catalog::strategy::service_allocation::allocated_cluster_ips;
 use pintle_handlers::allocator::{Owner, ip_address, is_managed, parent};
 use pintle_handlers::{Server, all_objects, loopback};
+use pintle_meta::net::Cidr;
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Status, Value};
+use pintle_retry::LogLimit;
 use pintle_watchcache::Freshness;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Required changes.
 #[derive(Debug, Default)]
@@ -43,6 +46,9 @@ pub(super) async fn repair(server: &Arc<Server>, leaked_before: i64) -> Result<R
     let addresses = all_objects(server, &endpoint, Freshness::Latest).await?;
     let services = all_objects(server, &services, Freshness::Latest).await?;
     let plan = Plan::of(&services, &addresses, leaked_before);
+    if let Some(ranges) = served.preferred("networking.k8s.io", "servicecidrs") {
+        report_outside_of_ranges(&services, &all_objects(server, &ranges, Freshness::Latest).await?);
+    }
 
     for Missing { service, address, invalid } in &plan.missing {
         if let Some(invalid) = invalid {
@@ -64,6 +70,28 @@ pub(super) async fn repair(server: &Arc<Server>, leaked_before: i64) -> Result<R
     }
 
     Ok(if plan.has_recent { RepairOutcome::PossibleLeaks } else { RepairOutcome::Consistent })
+}
+
+fn report_outside_of_ranges(services: &[Value], ranges: &[Value]) {
+    static LINES: LogLimit = LogLimit::new(Duration::from_secs(60 * 60));
+    let ranges: Vec<Cidr> =
+        ranges.iter().flat_map(|range| range.texts_at(&["spec", "cidrs"])).filter_map(Cidr::parse).collect();
+    // The default ServiceCIDR is about to be created.
+    if ranges.is_empty() {
+        return;
+    }
+
+    for service in services {
+        for address in allocated_cluster_ips(service) {
+            let contains = |range: &Cidr| {
+                range.is_ipv6() == address.is_ipv6()
+                    && Cidr { address, ..*range }.network() == range.network()
+            };
+            if !ranges.iter().any(contains) && LINES.is_due(address) {
+                tracing::warn!(service = %Owner::of(service), %address, "ClusterIP is not within any ServiceCIDR; please recreate the Service");
+            }
+        }
+    }
 }
 
 impl<'a> Plan<'a> {

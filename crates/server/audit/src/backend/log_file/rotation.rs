@@ -8,11 +8,12 @@ use flate2::write::GzEncoder;
 use parking_lot::Mutex;
 use pintle_config::AuditLogConfig;
 use pintle_meta::time::MicroTime;
+use pintle_retry::LogLimit;
 use pintle_sources::{Sources, micro_time};
 use std::collections::BTreeSet;
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,9 @@ const MEGABYTE: u64 = 1024 * 1024;
 /// Size up to which lines are written at once, in bytes.
 const WRITE_SIZE_MAX: usize = 1024 * 1024;
 
-/// Log file with its size. If another program moves it, events go to the moved file until that is full.
+static FAILURES: LogLimit = LogLimit::new(Duration::from_secs(60));
+
+/// Log file with its size. Other programs may move, delete, replace or truncate it.
 #[derive(Debug)]
 pub(super) struct RotatingFile {
     path: PathBuf,
@@ -42,18 +45,18 @@ impl RotatingFile {
         sources: Sources,
         tasks: &TaskTracker,
     ) -> io::Result<RotatingFile> {
-        let directory = config.path.parent().filter(|directory| !directory.as_os_str().is_empty());
-        if let Some(directory) = directory {
-            DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-        }
-
         let file = open(&config.path)?;
         let metadata = file.metadata()?;
-        let is_rotated = config.max_size > 0 && metadata.is_file();
+        // `/dev/stdout` may lead to a regular file, which belongs to whoever started the server.
+        let is_stream = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"]
+            .iter()
+            .any(|start| config.path.starts_with(start));
+        let is_regular = metadata.is_file() && !is_stream;
+        let is_rotated = config.max_size > 0 && is_regular;
         let opened = RotatingFile {
             path: config.path.clone(),
             file,
-            is_regular: metadata.is_file(),
+            is_regular,
             size: metadata.len(),
             max_size: if is_rotated { Some(config.max_size * MEGABYTE) } else { None },
             backups: Arc::new(Backups::of(config)),
@@ -67,6 +70,10 @@ impl RotatingFile {
 
     /// Appends lines. No line is split between two files; one that is larger than a file gets its own.
     pub(super) fn write(&mut self, mut lines: &[Bytes]) -> io::Result<()> {
+        if self.is_regular {
+            self.follow_path()?;
+        }
+
         while !lines.is_empty() {
             let mut fitting = self.fitting(lines);
             if fitting == 0 {
@@ -81,6 +88,40 @@ impl RotatingFile {
             }
             lines = later;
         }
+        Ok(())
+    }
+
+    /// Makes sure that the open file is the one at the path, and takes over its size.
+    fn follow_path(&mut self) -> io::Result<()> {
+        let open = self.file.metadata()?;
+        self.size = open.len();
+        if fs::metadata(&self.path).is_ok_and(|named| (named.dev(), named.ino()) == (open.dev(), open.ino()))
+        {
+            return Ok(());
+        }
+
+        match self.reopen() {
+            // logrotate creates a file before it sets the owner. Meanwhile, the moved file is better than none.
+            Err(error) if open.nlink() > 0 => {
+                if FAILURES.is_due(&self.path) {
+                    tracing::warn!(%error, "opening a new audit log failed; writing to the file that was moved");
+                }
+                Ok(())
+            }
+            reopened => reopened,
+        }
+    }
+
+    /// Opens the file at the path. A new one gets the permissions of the former one.
+    fn reopen(&mut self) -> io::Result<()> {
+        let is_new = !self.path.exists();
+        let file = open(&self.path)?;
+        if is_new {
+            inherit_permissions(&file, &self.file.metadata()?);
+        }
+
+        self.size = file.metadata()?.len();
+        self.file = file;
         Ok(())
     }
 
@@ -123,8 +164,7 @@ impl RotatingFile {
             renamed => renamed?,
         }
 
-        self.file = open(&self.path)?;
-        self.size = 0;
+        self.reopen()?;
         self.clean_up();
         Ok(())
     }
@@ -144,7 +184,23 @@ impl RotatingFile {
 
 /// Opens a file to append to it. Read access is only needed to open a named pipe without a reader.
 fn open(path: &Path) -> io::Result<File> {
+    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty());
+    if let Some(directory) = directory {
+        DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    }
+
     OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path)
+}
+
+/// Operators set the group and the mode so that a log shipper can read the files. A failure must not stop the audit log.
+fn inherit_permissions(file: &File, former: &Metadata) {
+    // The mode follows the group, so that it never opens the file to another one. Only root can change the owner.
+    let inherited = fchown(file, None, Some(former.gid()))
+        .and_then(|()| file.set_permissions(former.permissions()))
+        .and_then(|()| fchown(file, Some(former.uid()), None));
+    if let Err(error) = inherited {
+        tracing::warn!(%error, "a new audit log can't get the owner, group and mode of the former one");
+    }
 }
 
 const COMPRESSED_SUFFIX: &str = ".gz";
@@ -222,19 +278,24 @@ impl Backups {
         let oldest = micro_time(now.saturating_sub(DAY.saturating_mul(days)));
 
         let mut times = BTreeSet::new();
+        let mut outcome = Ok(());
         for backup in self.all()? {
             // A file and its compressed copy have the same time.
             times.insert(backup.time);
             let is_surplus = self.max_backups > 0 && times.len() as u64 > self.max_backups;
             let is_too_old = self.max_age > 0 && backup.time < oldest;
 
-            if is_surplus || is_too_old {
-                fs::remove_file(&backup.path)?;
+            let cleaned = if is_surplus || is_too_old {
+                fs::remove_file(&backup.path)
             } else if self.compress && !backup.is_compressed {
-                compress(&backup.path)?;
-            }
+                compress(&backup.path)
+            } else {
+                Ok(())
+            };
+            // One file that another program has taken or locked must not keep all older ones on the disk.
+            outcome = outcome.and(cleaned);
         }
-        Ok(())
+        outcome
     }
 
     /// Rotated files, the newest first.
@@ -281,6 +342,7 @@ fn compressed_path(path: &Path) -> PathBuf {
 fn compress(path: &Path) -> io::Result<()> {
     let mut options = OpenOptions::new();
     let file = options.write(true).create(true).truncate(true).mode(0o600).open(compressed_path(path))?;
+    inherit_permissions(&file, &fs::metadata(path)?);
 
     let mut encoder = GzEncoder::new(file, Compression::default());
     io::copy(&mut File::open(path)?, &mut encoder)?;
@@ -359,6 +421,41 @@ mod tests {
         assert_eq!(names(&directory), ["audit.log", "moved"]);
 
         std::fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[tokio::test]
+    async fn next_event_is_at_the_path_whatever_happened_to_the_file() {
+        let mishaps: [fn(&Path) -> io::Result<()>; 5] = [
+            |path| fs::remove_file(path),
+            |path| fs::rename(path, path.with_extension("1")),
+            |path| fs::write(path, ""),
+            |path| fs::remove_dir_all(path.parent().unwrap()),
+            // Two lines don't fit into the file, so it is rotated.
+            |_| Ok(()),
+        ];
+        let directory = directory("mishaps");
+        let settings = config(&directory, 1, 0, true);
+        let tasks = TaskTracker::new();
+        tasks.close();
+        let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
+        fs::set_permissions(&settings.path, fs::Permissions::from_mode(0o640)).unwrap();
+
+        for (mishap, letter) in mishaps.into_iter().zip(b'a'..) {
+            mishap(&settings.path).unwrap();
+            let line = Bytes::from(vec![letter; 600_000]);
+            file.write(std::slice::from_ref(&line)).unwrap();
+            tasks.wait().await;
+
+            assert!(fs::read(&settings.path).unwrap() == line, "{}", char::from(letter));
+            for name in names(&directory) {
+                assert_eq!(
+                    fs::metadata(directory.join("log").join(&name)).unwrap().mode() & 0o777,
+                    0o640,
+                    "{name}"
+                );
+            }
+        }
+        fs::remove_dir_all(directory).unwrap();
     }
 
     #[tokio::test]

@@ -12,6 +12,7 @@ use pintle_config::{AuthorizationWebhookConfig, EgressSelector, FailurePolicy, N
 use pintle_identity::User;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_retry::is_line_due;
 use pintle_sources::Sources;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
 use pintle_watchcache::{Caches, TtlCache};
@@ -83,7 +84,9 @@ impl Webhook {
     fn failed(&self, error: String) -> Evaluation {
         let webhook = &self.config.name;
         let policy = self.config.failure_policy;
-        tracing::error!(webhook, %error, ?policy, "authorization webhook failed; applying the failure policy");
+        if is_line_due!(webhook) {
+            tracing::error!(webhook, %error, ?policy, "authorization webhook failed; applying the failure policy");
+        }
 
         let decision = match policy {
             FailurePolicy::NoOpinion => Decision::NoOpinion,

@@ -12,6 +12,7 @@ use pintle_context::{ObjectRef, Sensitivity, check_object_name};
 use pintle_identity::MASTERS;
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
+use pintle_retry::is_line_due;
 use pintle_schema::object_meta::changes_only_garbage_collection;
 use std::collections::BTreeSet;
 
@@ -129,7 +130,9 @@ async fn is_allowed(ctx: &WriteContext, attributes: &Attributes<'_>) -> bool {
     let evaluation = ctx.server.access.authorization.evaluate(attributes).await;
     if let Some(error) = &evaluation.error {
         let verb = attributes.verb;
-        tracing::warn!(%error, verb, "authorization failed; comparing the rights of the user");
+        if is_line_due!(verb) {
+            tracing::warn!(%error, verb, "authorization failed; comparing the rights of the user");
+        }
     }
     evaluation.decision == Decision::Allow
 }

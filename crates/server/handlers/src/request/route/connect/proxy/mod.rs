@@ -7,7 +7,8 @@ use super::{Connect, headers};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Status, UngatedChange, Value};
 use pintle_resources::ServicePort;
-use pintle_transport::{Backend, Incoming, Response, authority, is_proxyable, lookup_host};
+use pintle_socket::lookup_host;
+use pintle_transport::{Backend, Incoming, Response, authority, is_proxyable};
 use std::net::IpAddr;
 
 /// Backend of a proxy request.
@@ -79,7 +80,7 @@ impl Connect {
 
         let addresses = lookup_host(&kubelet.host, kubelet.port).await;
         let addresses =
-            addresses.map_err(|error| Status::bad_request(format!("lookup {}: {error}", kubelet.host)))?;
+            addresses.map_err(|_| Status::bad_request(format!("lookup {}: no such host", kubelet.host)))?;
         for address in addresses {
             check_proxyable(address.ip())?;
         }

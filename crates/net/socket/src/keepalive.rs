@@ -10,7 +10,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(15);
 const PROBES: u32 = 9;
 
 /// Enables keepalive probes after `idle_time` without data.
-pub(crate) fn enable(idle_time: Duration, stream: &TcpStream) {
+pub fn enable_keepalive(idle_time: Duration, stream: &TcpStream) {
     let keepalive =
         TcpKeepalive::new().with_time(idle_time).with_interval(PROBE_INTERVAL).with_retries(PROBES);
     if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&keepalive) {
@@ -28,7 +28,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
 
-        enable(Duration::from_secs(30), &stream);
+        enable_keepalive(Duration::from_secs(30), &stream);
         assert!(SockRef::from(&stream).keepalive().unwrap());
     }
 }

@@ -1,0 +1,62 @@
+//! The change of members behind `pintle init --add` and `--remove`.
+
+use super::cluster::{Cluster, WithoutQuorum};
+use pintle_command::failure::Failure;
+use pintle_command::terminal::spinner;
+use pintle_storage::dial::TlsFiles;
+use pintle_wire::etcdserverpb::{MemberAddRequest, MemberRemoveRequest};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
+/// A leader rejects changes until it has been in contact with the others for some seconds.
+const RETRY_FOR: Duration = Duration::from_secs(20);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A change that can be repeated.
+pub(crate) struct MemberChange {
+    /// Client URLs of the members that stay.
+    pub(crate) endpoints: Vec<String>,
+    pub(crate) tls: TlsFiles,
+    /// Peer URL of the member that leaves.
+    pub(crate) removed: Option<String>,
+    /// Peer URL of the new member. It counts for the quorum only when it has caught up.
+    pub(crate) added: Option<String>,
+}
+
+impl MemberChange {
+    /// A dry run only checks that the cluster has a quorum.
+    pub(crate) async fn run(&self, is_dry_run: bool) -> Result<(), Failure> {
+        let _spinner = spinner("asking the storage members");
+        let cluster = Cluster::with_tls(&self.endpoints, self.tls.clone(), REQUEST_TIMEOUT)?;
+        cluster.connect_best().await?.member_list(WithoutQuorum::Fail).await?;
+        if is_dry_run {
+            return Ok(());
+        }
+
+        let deadline = Instant::now() + RETRY_FOR;
+        loop {
+            match self.attempt(&cluster).await {
+                Err(_) if Instant::now() < deadline => sleep(RETRY_INTERVAL).await,
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn attempt(&self, cluster: &Cluster) -> Result<(), Failure> {
+        let mut connection = cluster.connect_best().await?;
+        let members = connection.member_list(WithoutQuorum::Fail).await?.members;
+        let find = |url: &String| members.iter().find(|member| member.peer_ur_ls.contains(url));
+
+        // The removal is first, because a cluster with a dead member accepts no new one.
+        if let Some(removed) = self.removed.as_ref().and_then(find) {
+            let request = MemberRemoveRequest { id: removed.id };
+            connection.call(async |member| member.cluster.member_remove(request).await).await?;
+        }
+        if let Some(url) = self.added.as_ref().filter(|url| find(url).is_none()) {
+            let request = MemberAddRequest { peer_ur_ls: vec![url.clone()], is_learner: false };
+            connection.call(async |member| member.cluster.member_add(request).await).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,170 @@
+//! The files that a command is going to write, in that order.
+
+use super::merge::{merge, name};
+use pintle_command::failure::Failure;
+use pintle_command::pki::write_as;
+use pintle_command::{errln, terminal};
+use rustix::fs::{FlockOperation, flock};
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind, Read};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+const FILE_BYTES_MAX: u64 = 4 << 20;
+const HELP: &str = "check the path, its permissions and the free disk space";
+
+/// Who may read a new file. An existing one keeps its owner and mode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Readers {
+    Owner,
+    /// Also the group as which the servers run.
+    Servers,
+    Everybody,
+}
+
+#[derive(Default)]
+pub(super) struct Changes {
+    writes: Vec<Write>,
+    pub(super) warnings: Vec<String>,
+}
+
+struct Write {
+    path: PathBuf,
+    text: String,
+    readers: Readers,
+}
+
+impl Changes {
+    /// Makes this the text of a file.
+    pub(super) fn set(&mut self, path: PathBuf, text: &str, readers: Readers) -> Result<(), Failure> {
+        if read(&path)?.as_deref() != Some(text) {
+            self.writes.push(Write { path, text: text.to_owned(), readers });
+        }
+        Ok(())
+    }
+
+    /// Creates a file unless it exists. Returns the text that it will have.
+    pub(super) fn create(&mut self, path: PathBuf, text: &str, readers: Readers) -> Result<String, Failure> {
+        if let Some(existing) = read(&path)? {
+            return Ok(existing);
+        }
+        self.set(path, text, readers)?;
+        Ok(text.to_owned())
+    }
+
+    /// Changes a file of settings from `before` to `after`, except for the lines that an operator has edited.
+    pub(super) fn update(
+        &mut self,
+        path: PathBuf,
+        before: &str,
+        after: &str,
+        readers: Readers,
+    ) -> Result<(), Failure> {
+        let Some(current) = read(&path)? else { return self.set(path, after, readers) };
+
+        let merged = merge(before, after, &current);
+        for line in merged.left_out {
+            // Such a line of a kubeconfig may have a private key.
+            let advice = if name(line).ends_with("-data") {
+                format!("for a new {}, delete the file and repeat this command", name(line))
+            } else {
+                format!("it would otherwise have got {line}")
+            };
+            self.warnings.push(format!("{} keeps your edit; {advice}", path.display()));
+        }
+        self.set(path, &merged.text, readers)
+    }
+
+    pub(super) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.writes.iter().map(|write| write.path.as_path())
+    }
+
+    /// Prints the warnings, and each file of a dry run.
+    pub(super) fn report(&self, is_dry_run: bool) -> Result<(), Failure> {
+        for warning in &self.warnings {
+            errln!("warning: {warning}");
+        }
+        if self.writes.is_empty() {
+            return say("No file needs a change.");
+        }
+        if !is_dry_run {
+            return say(format!("Files written: {}.", self.writes.len()));
+        }
+
+        for path in self.paths() {
+            let verb = if path.exists() { "change" } else { "create" };
+            say(format!("would {verb} {}", path.display()))?;
+        }
+        Ok(())
+    }
+
+    /// Writes each file atomically and durably. New directories get `directory_mode`.
+    pub(super) fn apply(&self, directory_mode: u32, group_of_servers: Option<u32>) -> Result<(), Failure> {
+        for Write { path, text, readers } in &self.writes {
+            // A symbolic link stays one.
+            let path = &path.canonicalize().unwrap_or_else(|_| path.clone());
+            let directory = path.parent().expect("a file is in a directory");
+            let failure = |error| Failure::file(directory, &error, HELP);
+            create_directory(directory, directory_mode).map_err(failure)?;
+
+            let (mode, owner, group) = match (fs::metadata(path), readers) {
+                (Ok(existing), _) => (existing.mode() & 0o777, Some(existing.uid()), Some(existing.gid())),
+                (Err(_), Readers::Owner) => (0o600, None, None),
+                (Err(_), Readers::Servers) => (0o640, None, group_of_servers),
+                (Err(_), Readers::Everybody) => (0o644, None, None),
+            };
+            write_as(path, text.as_bytes(), mode, owner, group)?;
+            File::open(directory).and_then(|directory| directory.sync_all()).map_err(failure)?;
+        }
+        Ok(())
+    }
+}
+
+/// Unlike with `DirBuilder`, the mode does not depend on the umask.
+fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
+    let missing: Vec<&Path> =
+        path.ancestors().take_while(|path| !path.exists() && !path.as_os_str().is_empty()).collect();
+    for directory in missing.into_iter().rev() {
+        fs::create_dir(directory)?;
+        fs::set_permissions(directory, Permissions::from_mode(mode))?;
+    }
+    Ok(())
+}
+
+/// The text of a file; `None` if it does not exist.
+pub(super) fn read(path: &Path) -> Result<Option<String>, Failure> {
+    let failure = |error| Failure::file(path, &error, "check the path and its permissions");
+    let file = match File::open(path) {
+        // The target of a link may be on a volume that is not mounted.
+        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => return Ok(None),
+        opened => opened.map_err(failure)?,
+    };
+
+    let mut bytes = Vec::new();
+    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(failure)?;
+    match String::from_utf8(bytes) {
+        Ok(text) if text.len() as u64 <= FILE_BYTES_MAX => Ok(Some(text)),
+        _ => Err(Failure::file(
+            path,
+            &io::Error::other("not a text of at most 4 MiB"),
+            "name the right file, or copy it again",
+        )),
+    }
+}
+
+/// Keeps a second run out of a directory, until the result is dropped.
+pub(super) fn lock(directory: &Path) -> Result<File, Failure> {
+    let file = File::open(directory).map_err(|error| Failure::file(directory, &error, HELP))?;
+    flock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
+        Failure::with_help(
+            format!("{} can't be locked: {error}", directory.display()),
+            "wait for the other run of this command",
+        )
+    })?;
+    Ok(file)
+}
+
+/// Prints a line.
+pub(super) fn say(line: impl std::fmt::Display) -> Result<(), Failure> {
+    terminal::print(&format!("{line}\n"))
+}

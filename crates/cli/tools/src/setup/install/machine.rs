@@ -1,0 +1,108 @@
+//! Checks and prepares the operating system: the address, the ports, the program, its user, and systemd.
+
+use crate::setup::host::{API_PORT, CLIENT_PORT, Host, METRICS_PORT, PEER_PORT};
+use crate::setup::settings::packaged;
+use pintle_command::failure::{Failure, failed};
+use pintle_command::pki::write_as;
+use pintle_socket::{Port, PortOptions, lookup_host};
+use std::io::ErrorKind;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::path::Path;
+use std::process::Command;
+
+pub(super) const STORAGE: &str = "pintle-storage";
+pub(super) const APISERVER: &str = "pintle-apiserver";
+pub(super) const PROGRAM: &str = "/usr/bin/pintle";
+const DATA: &str = "/var/lib/pintle/storage";
+
+pub(super) async fn check_is(host: &Host) -> Result<(), Failure> {
+    let help = "use this machine's own bundle. `pintle init` needs addresses that `ip address` shows, or their names; \
+                a public address behind NAT belongs in --endpoint";
+    let addresses = lookup_host(&host.to_string(), 0).await.map_err(|_| {
+        Failure::with_help(
+            format!("the bundle is for {host}, and that name can't be resolved"),
+            "add it to DNS or /etc/hosts",
+        )
+    })?;
+
+    // With ip_nonlocal_bind, any address can be bound, but only an own one has a route from itself. Nothing is sent.
+    let is_own = |address: &SocketAddr| {
+        UdpSocket::bind(address).and_then(|socket| socket.connect(socket.local_addr()?)).is_ok()
+    };
+    if !addresses.iter().any(is_own) {
+        return Err(Failure::with_help(format!("the bundle is for {host}, which is not this machine"), help));
+    }
+    Ok(())
+}
+
+/// Before the first start.
+pub(super) fn check_unused() -> Result<(), Failure> {
+    for port in [CLIENT_PORT, PEER_PORT, METRICS_PORT, API_PORT] {
+        if let Err(error) = Port::bind((Ipv4Addr::UNSPECIFIED, port).into(), PortOptions::default()) {
+            let help = "stop the program that has it; `ss --listening --tcp --processes` names it";
+            return Err(Failure::with_help(format!("port {port} is not free: {error}"), help));
+        }
+    }
+
+    let mut entries = match std::fs::read_dir(DATA) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        listed => {
+            listed.map_err(|error| Failure::file(Path::new(DATA), &error, "run this command as root"))?
+        }
+    };
+    if !entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")) {
+        return Err(Failure::with_help(
+            format!("{DATA} already has data"),
+            "if it is this machine's part of this cluster, install with --no-start, and then without. Otherwise move it away",
+        ));
+    }
+    Ok(())
+}
+
+/// Another release may lack what the settings ask for.
+pub(super) fn check_program() -> Result<(), Failure> {
+    const VERSION: &str = env!("CARGO_PKG_VERSION");
+    if Path::new(PROGRAM).exists() && run(PROGRAM, &["version"])?.split(' ').nth(1) != Some(VERSION) {
+        return Err(Failure::with_help(
+            format!(
+                "the services would run {PROGRAM}, which is another release than this program, {VERSION}"
+            ),
+            "upgrade the package, or copy this program there",
+        ));
+    }
+    Ok(())
+}
+
+/// Creates the user of the servers unless it exists, and returns the ID of its group.
+pub(super) fn create_user() -> Result<u32, Failure> {
+    run("systemd-sysusers", &["--inline", packaged!("sysusers.conf").trim()])?;
+    run("id", &["-g", "pintle"])?.parse().map_err(failed)
+}
+
+/// Copies this program to where the units expect it.
+pub(super) fn copy_program() -> Result<(), Failure> {
+    let program = std::env::current_exe().and_then(std::fs::read);
+    let program = program.map_err(|source| Failure::System { what: "can't read this program", source })?;
+    write_as(Path::new(PROGRAM), &program, 0o755, None, None)
+}
+
+pub(super) fn systemctl(arguments: &[&str]) -> Result<(), Failure> {
+    let help = "`journalctl --unit 'pintle-*'` shows why. Remove the cause, and repeat this command";
+    run("systemctl", arguments).map(drop).map_err(|failure| Failure::with_help(failure, help))
+}
+
+pub(super) fn property(unit: &str, name: &str) -> Result<String, Failure> {
+    run("systemctl", &["show", "--value", "--property", name, unit])
+}
+
+/// Returns the output.
+fn run(program: &str, arguments: &[&str]) -> Result<String, Failure> {
+    let failure =
+        |reason: &str| failed(format!("`{program} {}` failed: {}", arguments.join(" "), reason.trim()));
+    let output =
+        Command::new(program).args(arguments).output().map_err(|error| failure(&error.to_string()))?;
+    if !output.status.success() {
+        return Err(failure(&String::from_utf8_lossy(&output.stderr)));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

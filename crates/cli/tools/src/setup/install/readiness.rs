@@ -1,0 +1,89 @@
+//! Waits for the services of this machine, and finds out for whom they wait.
+
+use super::machine::{APISERVER, STORAGE, property};
+use super::others::{self, Absent, PROBE_TIMEOUT, installed_files, reasons};
+use crate::page_client::PageClient;
+use crate::setup::bundle::Bundle;
+use crate::setup::cluster::Membership;
+use crate::setup::host::{API_PORT, CLIENT_PORT};
+use crate::setup::layout::{KUBELET_CLIENT, STORAGE_CLIENT};
+use pintle_command::failure::Failure;
+use pintle_command::terminal::spinner;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// Time in which a member finds a leader, if it has the others that it needs.
+const FORMING_TIME: Duration = Duration::from_secs(5);
+
+pub(super) enum Readiness {
+    Ready,
+    /// A new cluster can't form before these machines are installed.
+    WaitsFor(Vec<Absent>),
+}
+
+pub(super) async fn wait(bundle: &Bundle, time_limit: Duration) -> Result<Readiness, Failure> {
+    let spinner = spinner("waiting");
+    let begun = Instant::now();
+
+    for (unit, port, client) in
+        [(STORAGE, CLIENT_PORT, STORAGE_CLIENT), (APISERVER, API_PORT, KUBELET_CLIENT)]
+    {
+        spinner.set_message(format!("waiting for {unit}"));
+        let client = PageClient::new(installed_files(client), PROBE_TIMEOUT)?;
+        let url = bundle.host.url(port);
+
+        while let Err(problem) = client.get(&format!("{url}/readyz")).await {
+            let help =
+                format!("`journalctl --unit {unit}` shows why. Remove the cause, and repeat this command");
+            if property(unit, "ActiveState")? == "failed" {
+                return Err(Failure::with_help(format!("{unit} has failed"), &help));
+            }
+            if unit == STORAGE
+                && begun.elapsed() >= FORMING_TIME.min(time_limit)
+                && let Some(absent) = missing_founders(bundle, &client).await?
+            {
+                return Ok(Readiness::WaitsFor(absent));
+            }
+
+            if begun.elapsed() >= time_limit {
+                let absent = reasons(&others::absent(bundle).await?);
+                return Err(Failure::with_help(
+                    format!("{unit} is not ready after {time_limit:?}: {url}: {problem}{absent}"),
+                    &help,
+                ));
+            }
+            sleep(PROBE_INTERVAL).await;
+        }
+    }
+    Ok(Readiness::Ready)
+}
+
+/// The machines without which a new cluster can't form; `None` if the member may become ready by itself.
+///
+/// # Errors
+/// If a cluster that has existed lacks a majority. That must not count as a success.
+async fn missing_founders(bundle: &Bundle, client: &PageClient) -> Result<Option<Vec<Absent>>, Failure> {
+    let Ok(metrics) = client.get(&format!("{}/metrics", bundle.host.url(CLIENT_PORT))).await else {
+        return Ok(None);
+    };
+    let has = |sample| metrics.lines().any(|line| line == sample);
+    let absent = others::absent(bundle).await?;
+    if absent.is_empty() || has("etcd_server_has_leader 1") {
+        return Ok(None);
+    }
+
+    if bundle.membership == Membership::Initial && has("etcd_server_proposals_applied_total 0") {
+        return Ok(Some(absent));
+    }
+    if 2 * absent.len() >= bundle.machines.len() {
+        return Err(Failure::with_help(
+            format!(
+                "this machine is installed, but its member has no quorum without these:{}",
+                reasons(&absent)
+            ),
+            "go on with `pintle install` there. This machine then becomes ready by itself",
+        ));
+    }
+    Ok(None)
+}

@@ -1,0 +1,120 @@
+//! The settings of a machine. They are those of the package, with the values of the cluster.
+
+use super::cluster::{Cluster, Membership};
+use super::host::{CLIENT_PORT, Host, PEER_PORT};
+use super::layout::{AUDIT_POLICY, ENCRYPTION, Pair};
+use std::net::{IpAddr, Ipv4Addr};
+
+/// The text of a file in `deploy/systemd`.
+macro_rules! packaged {
+    ($name:literal) => {
+        include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../deploy/systemd/", $name))
+    };
+}
+pub(super) use packaged;
+
+pub(super) const PACKAGED_STORAGE: &str = packaged!("storage.env");
+pub(super) const PACKAGED_APISERVER: &str = packaged!("apiserver.env");
+
+const LOOPBACK: Host = Host::Address(IpAddr::V4(Ipv4Addr::LOCALHOST));
+const ALL_ADDRESSES: Host = Host::Address(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+
+pub(super) fn storage(cluster: &Cluster, host: &Host) -> String {
+    // The address of a name may change.
+    let listener = if host.address().is_some() { host } else { &ALL_ADDRESSES };
+    let mut client_urls = vec![listener.url(CLIENT_PORT)];
+    if ![LOOPBACK, ALL_ADDRESSES].contains(listener) {
+        client_urls.push(LOOPBACK.url(CLIENT_PORT));
+    }
+
+    let members =
+        cluster.machines.iter().map(|member| format!("{}={}", member.label(), member.url(PEER_PORT)));
+    let state = match cluster.membership {
+        Membership::Initial => "new",
+        Membership::Changed => "existing",
+    };
+
+    let mut text = with_own_heading(PACKAGED_STORAGE);
+    set(&mut text, "\nETCD_NAME=", &host.label());
+    set(&mut text, "\nETCD_INITIAL_CLUSTER=", &Vec::from_iter(members).join(","));
+    set(&mut text, "\nETCD_INITIAL_CLUSTER_STATE=", state);
+    set(&mut text, "\nETCD_INITIAL_ADVERTISE_PEER_URLS=", &host.url(PEER_PORT));
+    set(&mut text, "\nETCD_LISTEN_PEER_URLS=", &listener.url(PEER_PORT));
+    set(&mut text, "\nETCD_ADVERTISE_CLIENT_URLS=", &host.url(CLIENT_PORT));
+    set(&mut text, "\nETCD_LISTEN_CLIENT_URLS=", &client_urls.join(","));
+    text
+}
+
+pub(super) fn apiserver(cluster: &Cluster, host: &Host) -> String {
+    let mut text = with_own_heading(PACKAGED_APISERVER);
+    set(&mut text, "--etcd-servers=", &cluster.client_urls().join(","));
+    set(&mut text, "--service-cluster-ip-range=", &cluster.service_range);
+
+    let mut lines = vec![
+        text.trim_end().to_owned(),
+        format!("--emulated-version={}", cluster.kubernetes_version),
+        format!("--controllers={}", cluster.has_controllers),
+        "--root-ca-file=/etc/pintle/pki/ca.crt".to_owned(),
+        format!("--encryption-provider-config=/etc/pintle/{ENCRYPTION}"),
+        "--encryption-provider-config-automatic-reload=true".to_owned(),
+        format!("--audit-policy-file=/etc/pintle/{AUDIT_POLICY}"),
+        "--audit-log-path=/var/log/pintle/audit.log".to_owned(),
+        "--audit-log-maxsize=100".to_owned(),
+        "--audit-log-maxbackup=9".to_owned(),
+    ];
+    if host.address().is_some() && !host.is_loopback() {
+        lines.push(format!("--advertise-address={host}"));
+    }
+    lines.join(" \\\n    ") + "\n"
+}
+
+/// Variables for `pintle ctl`. They find the certificates beside the file, also after its directory has moved.
+pub(super) fn ctl(cluster: &Cluster, client: Pair) -> String {
+    format!(
+        r#"# After `source` of this file in bash or zsh, `pintle ctl` and etcdctl reach the members.
+pintle_directory=$(dirname "$(realpath "${{BASH_SOURCE[0]:-$0}}")")
+export ETCDCTL_ENDPOINTS='{}'
+export ETCDCTL_CACERT="$pintle_directory/{}"
+export ETCDCTL_CERT="$pintle_directory/{}"
+export ETCDCTL_KEY="$pintle_directory/{}"
+"#,
+        cluster.client_urls().join(","),
+        client.issuer().certificate(),
+        client.certificate(),
+        client.key()
+    )
+}
+
+pub(super) fn encryption(key: &str) -> String {
+    format!(
+        "\
+# Keep a copy of each key for as long as a backup needs it.
+apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+- resources: [secrets]
+  providers:
+  - secretbox:
+      keys:
+      - name: key1
+        secret: {key}
+  - identity: {{}}
+"
+    )
+}
+
+/// Keeps the first paragraph of the heading. The others are about a setup by hand.
+fn with_own_heading(packaged: &str) -> String {
+    let (purpose, _) = packaged.split_once("#\n").expect("the heading has several paragraphs");
+    let (_, settings) = packaged.split_once("\n\n").expect("an empty line ends the heading");
+    format!(
+        "{purpose}#\n# `pintle install` wrote this file. It keeps the lines that you change or add.\n\n{settings}"
+    )
+}
+
+/// Replaces the word after `prefix`.
+fn set(text: &mut String, prefix: &str, value: &str) {
+    let start = text.find(prefix).expect("the packaged file has this setting") + prefix.len();
+    let length = text[start..].find(char::is_whitespace).expect("the file ends with a line break");
+    text.replace_range(start..start + length, value);
+}
