@@ -191,6 +191,18 @@ impl KeyIndex {
         keys.next().map(|(key, _)| key.to_bytes())
     }
 
+    /// Visits the revisions of all versions of up to `steps` keys in `span`. Returns the rest of the span, or `None` at its end.
+    pub fn visit_revisions(&self, span: &Span, steps: usize, mut visit: impl FnMut(u64)) -> Option<Span> {
+        let (start, end) = span.bounds();
+        for ((key, entry), step) in self.keys.range(start, end).zip(1..) {
+            entry.versions().iter().for_each(|version| visit(version.at.revision));
+            if step == steps {
+                return Some(span.after(&key.to_bytes()));
+            }
+        }
+        None
+    }
+
     /// Adds the newest version of a key, and returns its record, which shares its value with the index. What the index
     /// keeps is copied, so `record` may be a slice of a larger buffer. `None` if the key has changed at this revision
     /// or later.

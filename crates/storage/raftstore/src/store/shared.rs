@@ -5,7 +5,7 @@ use super::compression_gain::CompressionGain;
 use super::tokens::Tokens;
 use crate::counters::Counters;
 use crate::disk::DiskError;
-use crate::key_index::{ChangeId, Damaged, LeaseRecord};
+use crate::key_index::{ChangeId, Damaged, LeaseRecord, Span};
 use crate::log::EntryId;
 use crate::records::{Records, StateMetadata};
 use crate::state_machine::State;
@@ -147,6 +147,10 @@ impl WatchSource for Shared {
 
     fn before(&self, key: &[u8], revision: u64) -> Option<ChangeId> {
         self.state.read().state.index.before(key, revision).map(|version| version.at)
+    }
+
+    fn visit_revisions(&self, span: &Span, keys: usize, visit: &mut dyn FnMut(u64)) -> Option<Span> {
+        self.state.read().state.index.visit_revisions(span, keys, visit)
     }
 
     fn watcher_groups(&self) -> &WatcherGroups {

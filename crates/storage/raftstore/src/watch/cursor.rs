@@ -4,10 +4,11 @@
 //! The progress of a watch is the revision up to which its client has received every event. A client that reconnects
 //! resumes after that revision, so it must never be ahead of the events sent.
 
+use super::backlog::{Backlog, Run};
 use super::groups::{WatcherGroup, WatcherGroups};
 use super::{Event, EventBatch, WatchError, WatchOptions};
 use crate::counters::Counters;
-use crate::key_index::{Change, ChangeId, Record};
+use crate::key_index::{Change, ChangeId, Record, Span};
 use crate::records::{Records, Revision, missing_record};
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -26,6 +27,8 @@ pub(crate) trait WatchSource: Debug + Send + Sync {
     fn compacted(&self) -> u64;
     /// Returns the version of `key` that its change at `revision` replaced.
     fn before(&self, key: &[u8], revision: u64) -> Option<ChangeId>;
+    /// Visits the revisions at which the first keys of a span have changed. Returns the rest of the span.
+    fn visit_revisions(&self, span: &Span, keys: usize, visit: &mut dyn FnMut(u64)) -> Option<Span>;
     /// Returns the groups of watchers.
     fn watcher_groups(&self) -> &WatcherGroups;
     /// Returns the metrics counters.
@@ -39,6 +42,8 @@ pub(super) struct Cursor {
     pub(super) request: Arc<WatchOptions>,
     /// All events below this revision were delivered.
     pub(super) position: u64,
+    /// What is left to read, if the watch has been behind.
+    pub(super) backlog: Option<Arc<Backlog>>,
 }
 
 /// Result of one read.
@@ -153,8 +158,9 @@ impl Cursor {
             return Ok(ReadOutcome::NeedsDisk);
         }
 
+        let Some(run) = self.next_run(to, read_from)? else { return Ok(ReadOutcome::CatchingUp) };
         self.subscription.source.counters().replays.fetch_add(1, Ordering::Relaxed);
-        let read = records.history(self.position, to, HISTORY_BYTES);
+        let read = records.history(run.first, run.last, HISTORY_BYTES);
         // Before the result is used: a compaction during the read makes records disappear, which is not damage.
         self.check(self.position)?;
         let history = read?;
@@ -174,10 +180,33 @@ impl Cursor {
         // Previous records may have been compacted while they were collected.
         self.check(self.position)?;
         self.position = self.position.max(through + 1);
+        if let Some(done) = self.backlog.take_if(|backlog| backlog.next_run(self.position).is_none()) {
+            self.position = self.position.max(done.through + 1);
+        }
+
         if collected.events.is_empty() {
             return Ok(ReadOutcome::CatchingUp);
         }
         Ok(ReadOutcome::Batch(EventBatch { events: collected.events, through: self.position - 1 }))
+    }
+
+    /// The next revisions that may have events. If the backlog has none, the position moves past it.
+    fn next_run(&mut self, to: u64, read_from: ReadFrom) -> Result<Option<Run>, WatchError> {
+        let all = Run { first: self.position, last: to };
+        let backlog = match self.backlog.take().filter(|backlog| self.position <= backlog.through) {
+            Some(backlog) => backlog,
+            // The search may block, and the revisions in memory are few.
+            None if read_from == ReadFrom::Memory => return Ok(Some(all)),
+            None => Arc::new(Backlog::find(&*self.subscription.source, &self.request.span, all)),
+        };
+        self.check(self.position)?;
+
+        let run = backlog.next_run(self.position);
+        match run {
+            Some(_) => self.backlog = Some(backlog),
+            None => self.position = self.position.max(backlog.through + 1),
+        }
+        Ok(run)
     }
 
     fn read_revisions(&self, records: &Records, from: u64, to: u64) -> Result<Vec<Revision>, WatchError> {

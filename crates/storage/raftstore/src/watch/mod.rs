@@ -10,6 +10,7 @@
 //! which all watchers share. A slow watcher, or one that starts in the past, reads the history at its own pace: it
 //! delays nobody, and no events are buffered for it. A watch ends only when its position is compacted.
 
+mod backlog;
 mod cursor;
 mod groups;
 mod watcher;

@@ -43,7 +43,7 @@ impl Watcher {
         let phase = if position <= source.watcher_groups().published() { Phase::New } else { Phase::Synced };
 
         let subscription = Arc::new(Subscription { source, group });
-        let cursor = Cursor { subscription, request: Arc::new(request), position };
+        let cursor = Cursor { subscription, request: Arc::new(request), position, backlog: None };
         Watcher { cursor, notifier, phase, client_reads: None }
     }
 
@@ -125,19 +125,19 @@ impl Watcher {
             let reading = blocking(move || {
                 let read = cursor.read(max_bytes, ReadFrom::Disk);
                 drop(permit);
-                (read, cursor.position)
+                (read, cursor)
             });
             reading.await
         });
 
         let ended = task.join_next().await.expect("the set has a task");
-        let (read, position) = ended.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
+        let (read, cursor) = ended.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
             tracing::error!(%error, "reading the history for a watch failed; the watch ends");
             WatchError::Stopped
         })?;
 
         let read = read?;
-        self.cursor.position = position;
+        self.cursor = cursor;
         Ok(read)
     }
 }

@@ -11,6 +11,7 @@ use pintle_testkit::random::Rng;
 use pintle_wire::mvccpb::KeyValue;
 use std::mem::discriminant;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -253,6 +254,39 @@ fn progress_is_reported_only_without_pending_events() {
     // For a watch from the past, nothing is known before the history is read.
     let past = store.watch(WatchOptions { from: Some(2), ..WatchOptions::of(Span::Key(key(9))) });
     assert_eq!(past.progress(), None);
+}
+
+#[test]
+fn a_resumed_watch_reads_only_the_history_of_its_keys() {
+    let (mut world, store, mut rng) = world_of(0);
+    for _ in 0..2 {
+        for _ in 0..40 {
+            world.log(|model| model.put(key(2), Bytes::from(vec![7; 100_000])));
+        }
+        put(&mut world, &store, &mut rng, 1);
+    }
+
+    let request = WatchOptions { from: Some(2), prev: true, ..WatchOptions::of(Span::Key(key(1))) };
+    let result = wait(collect_events(store.watch(request.clone()), request, 83, 1000, 0));
+    assert_eq!(Vec::from_iter(result.observed.iter().map(|event| event.revision)), [42, 83]);
+    assert_eq!(store.counters().replays.load(Ordering::Relaxed), 2);
+}
+
+#[test]
+fn a_resumed_watch_of_many_keys_misses_none() {
+    let (mut world, store, mut rng) = world_of(0);
+    for number in 0..1100 {
+        world.log(|model| model.put(format!("many/{number:04}").into(), Bytes::new()));
+    }
+    world.catch_up(&store, &mut rng).unwrap();
+
+    // For the second watch, reading all revisions is cheaper than visiting all keys.
+    for from in [2, 1095] {
+        let request =
+            WatchOptions { from: Some(from), prev: true, ..WatchOptions::of(Span::From("many/".into())) };
+        let result = wait(collect_events(store.watch(request.clone()), request, 1101, 1000, 0));
+        assert!(result.observed.iter().map(|event| event.revision).eq(from..=1101));
+    }
 }
 
 #[test]

@@ -14,7 +14,8 @@ use bytes::Bytes;
 use pintle_archive::{Moment, Reader, Record, Selection, Target, Timestamp};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
-use pintle_command::terminal::progress_bar;
+use pintle_command::terminal::{printable, progress_bar};
+use pintle_encryption::KeyName;
 use pintle_storage::etcd::messages::txn_request;
 use pintle_storage::{LeaseId, Op, Txn};
 use pintle_wire::authpb::Permission;
@@ -85,6 +86,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
         ));
     }
     let archived = read(&reader, &moment, name).await?;
+    name_encryption_keys(&archived);
 
     let (count, old_count, flags) = (current.count, archived.len(), moment.flags());
     let plan = format!(
@@ -94,6 +96,14 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
     prompt::confirm(&plan, name, args.yes)?;
     let help = format!("{name} may have no access now; repeat the restore with {flags}");
     replace(cluster, name, archived).await.map_err(|error| Failure::with_help(error, &help))
+}
+
+/// A key may have been retired since, and only the tenant's API servers know which ones they have.
+fn name_encryption_keys(records: &Records) {
+    let keys = records.values().filter_map(|record| KeyName::of_encrypted(&record.value));
+    for key in BTreeSet::from_iter(keys.map(|key| key.to_string())) {
+        errln!("The tenant's API servers will need {} in their encryption configuration.", printable(&key));
+    }
 }
 
 /// Reads all keys of the tenant into memory, so that a damaged archive is noticed before anything changes.
