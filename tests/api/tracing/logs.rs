@@ -10,8 +10,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
 
-/// Line of the level `debug`.
-const REJECTED: &str = "credential rejected";
+/// Part of a line of the level `debug`.
+const REJECTED: &str = "resp=401";
 
 async fn put_level(server: &Apiserver, token: &str, method: &str, level: &str) -> Reply {
     let request = request(method, "/debug/flags/v", &[("authorization", token)], level.to_owned());

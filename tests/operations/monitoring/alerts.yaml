@@ -137,6 +137,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 0m
         exp_samples:
+          - {labels: '{alertname="PintleCertificateExpiring"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskFull"}', value: 1}
           - {labels: '{alertname="PintleStorageCorrupt"}', value: 1}
           - {labels: '{alertname="PintleStorageRepaired"}', value: 1}

@@ -22,7 +22,7 @@ async fn expiring_certificate_is_announced_until_it_is_renewed() {
     let days_left = async |api: &mut Cluster| {
         let metrics = api.send("GET", "/metrics", "").await;
         let samples = metrics.text().lines().filter(|line| line.contains("scheduler.crt"));
-        let ends = samples.map(|line| line.rsplit(' ').next().unwrap().parse::<i64>().unwrap());
+        let ends = samples.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap() as i64);
         Vec::from_iter(ends.map(|end| (end - jiff::Timestamp::now().as_second() + 43_200) / 86_400))
     };
     assert_eq!(days_left(&mut api).await, [1]);
@@ -48,8 +48,8 @@ async fn changed_range_of_services_is_reported() {
 #[tokio::test]
 async fn reason_of_a_401_is_logged_once_and_without_the_token() {
     let server = Apiserver::in_memory(&["--enable-bootstrap-token-auth"]).await;
-    let mut connection = server.connect(Protocol::H2).await;
     for _ in 0..20 {
+        let mut connection = server.connect(Protocol::H2).await;
         assert_eq!(connection.get("/api", &[("authorization", "Bearer wrong-but-secret")]).await.status, 401);
     }
 

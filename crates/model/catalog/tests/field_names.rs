@@ -26,6 +26,7 @@ const OTHER_FORMATS: &[&str] = &[
     "dev/guarantees/",
     "dev/soak/",
     // These read no Kubernetes objects.
+    "cli/tools/src/ctl/loaded_certs.rs",
     "model/cel/",
     "storage/raftstore/",
     "storage/storage/",

@@ -37,7 +37,6 @@ pub(super) fn warnings(flags: &FlagValues, options: &Options, version: Kubernete
             !issuers.is_empty() && !has_signing_key && !is_set("service-account-signing-endpoint"),
             "--service-account-issuer is set without --service-account-signing-key-file, so this server issues no tokens",
         ),
-        (issuers.iter().any(String::is_empty), "--service-account-issuer is empty"),
         (
             has_signing_key && flags.texts("service-account-key-file").is_empty(),
             "--service-account-signing-key-file is set without --service-account-key-file, so this server may reject its own tokens",
@@ -80,7 +79,6 @@ mod tests {
         for (line, expected) in [
             ("--service-cluster-ip-range=fd00::/112", "different IP families"),
             ("--service-account-issuer=a", "issues no tokens"),
-            ("--service-account-issuer=a --service-account-issuer=", "is empty"),
             ("--service-account-issuer=a --service-account-signing-key-file=k", "reject its own tokens"),
             ("--service-account-max-token-expiration=2h", "extends to a year"),
             (

@@ -3,7 +3,8 @@
 use super::changes::read;
 use super::cluster::Membership;
 use super::host::Host;
-use super::layout::{OF_MACHINE, PERMANENT, Pair, SETTINGS};
+use super::layout::{OF_MACHINE, PERMANENT, Pair, SETTINGS, STORAGE_ENV};
+use super::settings::set_membership;
 use aws_lc_rs::digest::{SHA256, digest};
 use pintle_command::failure::Failure;
 use pintle_meta::base64;
@@ -29,6 +30,12 @@ pub(super) struct Bundle {
 }
 
 impl Bundle {
+    /// Makes the member take its identity from the running cluster, which may have been restored since `pintle init`.
+    pub(super) fn join_only(&mut self) {
+        self.membership = Membership::Existing;
+        set_membership(self.files.get_mut(STORAGE_ENV).expect("a bundle has all files"), self.membership);
+    }
+
     pub(super) fn encode(&self) -> String {
         let json = serde_json::to_string_pretty(self).expect("all keys are strings");
         format!("{MAGIC}{FORMAT} {}\n{json}\n", checksum(&json))

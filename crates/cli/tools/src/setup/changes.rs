@@ -121,7 +121,7 @@ impl Changes {
 }
 
 /// Unlike with `DirBuilder`, the mode does not depend on the umask.
-fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
+pub(super) fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
     let missing: Vec<&Path> =
         path.ancestors().take_while(|path| !path.exists() && !path.as_os_str().is_empty()).collect();
     for directory in missing.into_iter().rev() {

@@ -32,8 +32,8 @@ pub(super) struct Cluster {
 pub(super) enum Membership {
     /// The machines are those of the first `pintle init`.
     Initial,
-    /// The running cluster has added or removed a member.
-    Changed,
+    /// The cluster is known to exist, so a member can only join it.
+    Existing,
 }
 
 impl Cluster {

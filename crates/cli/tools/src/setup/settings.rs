@@ -29,20 +29,23 @@ pub(super) fn storage(cluster: &Cluster, host: &Host) -> String {
 
     let members =
         cluster.machines.iter().map(|member| format!("{}={}", member.label(), member.url(PEER_PORT)));
-    let state = match cluster.membership {
-        Membership::Initial => "new",
-        Membership::Changed => "existing",
-    };
 
     let mut text = with_own_heading(PACKAGED_STORAGE);
     set(&mut text, "\nETCD_NAME=", &host.label());
     set(&mut text, "\nETCD_INITIAL_CLUSTER=", &Vec::from_iter(members).join(","));
-    set(&mut text, "\nETCD_INITIAL_CLUSTER_STATE=", state);
+    set_membership(&mut text, cluster.membership);
     set(&mut text, "\nETCD_INITIAL_ADVERTISE_PEER_URLS=", &host.url(PEER_PORT));
     set(&mut text, "\nETCD_LISTEN_PEER_URLS=", &listener.url(PEER_PORT));
     set(&mut text, "\nETCD_ADVERTISE_CLIENT_URLS=", &host.url(CLIENT_PORT));
     set(&mut text, "\nETCD_LISTEN_CLIENT_URLS=", &client_urls.join(","));
     text
+}
+
+/// Changes the text of `storage.env`.
+pub(super) fn set_membership(text: &mut String, membership: Membership) {
+    if membership == Membership::Existing {
+        *text = text.replace("ETCD_INITIAL_CLUSTER_STATE=new", "ETCD_INITIAL_CLUSTER_STATE=existing");
+    }
 }
 
 pub(super) fn apiserver(cluster: &Cluster, host: &Host) -> String {

@@ -142,7 +142,7 @@ impl InitArgs {
         cluster.machines.extend(self.add.clone().filter(|host| !former.machines.contains(host)));
 
         if self.add.is_some() || self.remove.is_some() {
-            cluster.membership = Membership::Changed;
+            cluster.membership = Membership::Existing;
         }
         Ok(cluster)
     }

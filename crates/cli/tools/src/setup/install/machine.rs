@@ -1,5 +1,6 @@
 //! Checks and prepares the operating system: the address, the ports, the program, its user, and systemd.
 
+use crate::setup::changes::create_directory;
 use crate::setup::host::{API_PORT, CLIENT_PORT, Host, METRICS_PORT, PEER_PORT};
 use crate::setup::settings::packaged;
 use pintle_command::failure::{Failure, failed};
@@ -44,19 +45,30 @@ pub(super) fn check_unused() -> Result<(), Failure> {
         }
     }
 
-    let mut entries = match std::fs::read_dir(DATA) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        listed => {
-            listed.map_err(|error| Failure::file(Path::new(DATA), &error, "run this command as root"))?
-        }
-    };
-    if !entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")) {
+    if has_data()? {
         return Err(Failure::with_help(
             format!("{DATA} already has data"),
             "if it is this machine's part of this cluster, install with --no-start, and then without. Otherwise move it away",
         ));
     }
     Ok(())
+}
+
+pub(super) fn has_data() -> Result<bool, Failure> {
+    match std::fs::read_dir(DATA) {
+        Ok(mut entries) => {
+            Ok(!entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")))
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(Failure::file(Path::new(DATA), &error, "check the directory and its disk")),
+    }
+}
+
+/// A restore before the first start would create it for root alone.
+pub(super) fn create_parent_of_data() -> Result<(), Failure> {
+    let parent = Path::new(DATA).parent().expect("it is below /var/lib");
+    create_directory(parent, 0o755)
+        .map_err(|error| Failure::file(parent, &error, "check that /var/lib is writable"))
 }
 
 /// Another release may lack what the settings ask for.

@@ -9,6 +9,7 @@ pub(super) use plan::Plan;
 
 use super::bundle::Bundle;
 use super::changes::{lock, say};
+use super::cluster::Membership;
 use super::host::{API_PORT, PEER_PORT, listed};
 use clap::Args;
 use machine::{APISERVER, PROGRAM, STORAGE, systemctl};
@@ -57,7 +58,7 @@ pub fn run(args: &InstallArgs) -> Result<(), Failure> {
 async fn install(args: &InstallArgs) -> Result<(), Failure> {
     let help = "copy this machine's file from `bundles` in the directory of `pintle init`";
     let missing = || Failure::with_help(format!("{} does not exist", args.bundle.display()), help);
-    let bundle = Bundle::read(&args.bundle, help)?.ok_or_else(missing)?;
+    let mut bundle = Bundle::read(&args.bundle, help)?.ok_or_else(missing)?;
 
     machine::check_is(&bundle.host).await?;
     if !rustix::process::geteuid().is_root() {
@@ -68,7 +69,15 @@ async fn install(args: &InstallArgs) -> Result<(), Failure> {
     }
 
     let _lock = lock(Path::new("/etc"))?;
-    let plan = Plan::make(&bundle, Path::new("/"), clock::now().unix_timestamp())?;
+    let root = Path::new("/");
+    let starts_empty = !args.no_start && !machine::has_data()?;
+    let has_joined =
+        plan::installed(root)?.is_some_and(|installed| installed.membership == Membership::Existing);
+    if has_joined || (starts_empty && others::have_cluster(&bundle).await?) {
+        bundle.join_only();
+    }
+
+    let plan = Plan::make(&bundle, root, clock::now().unix_timestamp())?;
     if plan.installed.is_none() {
         machine::check_program()?;
     }
@@ -83,6 +92,9 @@ async fn install(args: &InstallArgs) -> Result<(), Failure> {
             listed(&installed.machines)
         ))?;
     }
+    if starts_empty && bundle.membership == Membership::Initial {
+        say("No machine of this bundle has shown any data, so they begin a new, empty cluster.")?;
+    }
     if args.dry_run {
         return print_dry_run(args, &plan);
     }
@@ -90,6 +102,7 @@ async fn install(args: &InstallArgs) -> Result<(), Failure> {
     if !Path::new(PROGRAM).exists() {
         machine::copy_program()?;
     }
+    machine::create_parent_of_data()?;
     plan.changes.apply(0o755, Some(machine::create_user()?))?;
     plan.changes.report(false)?;
 
@@ -113,7 +126,6 @@ async fn check_start(bundle: &Bundle, plan: &Plan<'_>) -> Result<(), Failure> {
     }
 
     if state != "active" {
-        let _spinner = spinner("asking the other machines");
         others::check_encryption(bundle).await?;
     }
     Ok(())

@@ -3,12 +3,13 @@
 use crate::page_client::PageClient;
 use crate::setup::bundle::Bundle;
 use crate::setup::changes::read;
-use crate::setup::host::{API_PORT, Host, PEER_PORT, listed};
-use crate::setup::layout::{ENCRYPTION, KUBELET_CLIENT, PEER, Pair};
+use crate::setup::cluster::Membership;
+use crate::setup::host::{API_PORT, CLIENT_PORT, Host, PEER_PORT, listed};
+use crate::setup::layout::{ENCRYPTION, KUBELET_CLIENT, PEER, Pair, STORAGE_CLIENT};
 use futures_util::future::join_all;
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
-use pintle_command::terminal::printable;
+use pintle_command::terminal::{printable, spinner};
 use pintle_socket::{connect, lookup_host};
 use pintle_telemetry::ConfigReloads;
 use pintle_tls::{ClientFiles, ClientTls, Pem};
@@ -55,14 +56,15 @@ pub(super) async fn check_encryption(bundle: &Bundle) -> Result<(), Failure> {
     let own = read(&path)?.unwrap_or_else(|| bundle.files[ENCRYPTION].clone());
     let own_hash = ConfigReloads::hash(own.as_bytes());
 
-    let files = files_of(KUBELET_CLIENT, |name| Pem::text(&name, bundle.files[&name].clone().into_bytes()));
-    let client = PageClient::new(files, METRICS_TIMEOUT)?;
-    let get = async |host: &Host| client.get(&format!("{}/metrics", host.url(API_PORT))).await;
+    let pages = metrics(bundle, API_PORT, KUBELET_CLIENT).await?;
+    if pages.is_empty() && bundle.membership == Membership::Existing && bundle.machines.len() > 1 {
+        errln!(
+            "warning: no other API server responds, so make sure yourself that all have the same {ENCRYPTION}"
+        );
+    }
 
     let mut different = Vec::new();
-    for (host, page) in others(bundle).zip(join_all(others(bundle).map(get)).await) {
-        // In a new cluster, no other one runs yet.
-        let Ok(page) = page else { continue };
+    for (host, page) in pages {
         match page.lines().find(|line| line.starts_with(ENCRYPTION_METRIC) && line.ends_with(" 1")) {
             // During a rotation, the servers differ by one step.
             Some(line) if line.contains(&own_hash) => return Ok(()),
@@ -86,6 +88,29 @@ pub(super) async fn check_encryption(bundle: &Bundle) -> Result<(), Failure> {
         format!("the API servers on {} use another {ENCRYPTION} than this one would", listed(different)),
         &help,
     ))
+}
+
+/// Whether another member is already a part of a cluster.
+pub(super) async fn have_cluster(bundle: &Bundle) -> Result<bool, Failure> {
+    Ok(metrics(bundle, CLIENT_PORT, STORAGE_CLIENT).await?.iter().any(|(_, page)| has_applied_entries(page)))
+}
+
+/// Reads the metrics of a member.
+pub(super) fn has_applied_entries(page: &str) -> bool {
+    page.lines()
+        .filter_map(|line| line.strip_prefix("etcd_server_proposals_applied_total "))
+        .any(|index| index != "0")
+}
+
+/// The metrics of those that respond. In a new cluster, none may run yet.
+async fn metrics(bundle: &Bundle, port: u16, client: Pair) -> Result<Vec<(&Host, String)>, Failure> {
+    let _spinner = spinner("asking the other machines");
+    let files = files_of(client, |name| Pem::text(&name, bundle.files[&name].clone().into_bytes()));
+    let client = PageClient::new(files, METRICS_TIMEOUT)?;
+
+    let get = async |host: &Host| client.get(&format!("{}/metrics", host.url(port))).await;
+    let pages = join_all(others(bundle).map(get)).await;
+    Ok(others(bundle).zip(pages).filter_map(|(host, page)| Some((host, page.ok()?))).collect())
 }
 
 fn others(bundle: &Bundle) -> impl Iterator<Item = &Host> {

@@ -10,6 +10,7 @@ use pintle_meta::time::Time;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
+const DIRECTORY: &str = "etc/pintle";
 /// The bundle that was installed last. It tells an operator's edits from what this command has written.
 const RECORD: &str = "installed";
 
@@ -31,10 +32,13 @@ pub(in crate::setup) struct Plan<'a> {
 impl<'a> Plan<'a> {
     /// `root` is that of the file system, and `now` a Unix time in seconds.
     pub(in crate::setup) fn make(bundle: &'a Bundle, root: &'a Path, now: i64) -> Result<Plan<'a>, Failure> {
-        let mut plan =
-            Plan { bundle, root, installed: None, changes: Changes::default(), record: Changes::default() };
-        plan.installed =
-            Bundle::read(&plan.path(RECORD), "replace it with the bundle that was installed last")?;
+        let mut plan = Plan {
+            bundle,
+            root,
+            installed: installed(root)?,
+            changes: Changes::default(),
+            record: Changes::default(),
+        };
         match &plan.installed {
             Some(installed) => check_follows(installed, bundle)?,
             None => plan.check_untouched()?,
@@ -63,7 +67,7 @@ impl<'a> Plan<'a> {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.root.join("etc/pintle").join(name)
+        self.root.join(DIRECTORY).join(name)
     }
 
     /// What the last run or the package has written to a file.
@@ -170,6 +174,10 @@ impl<'a> Plan<'a> {
     }
 }
 
+pub(super) fn installed(root: &Path) -> Result<Option<Bundle>, Failure> {
+    Bundle::read(&root.join(DIRECTORY).join(RECORD), "replace it with the bundle that was installed last")
+}
+
 fn readers_of(name: &str) -> Readers {
     match name.rsplit_once('.') {
         Some((_, "crt" | "pub")) => Readers::Everybody,
@@ -178,7 +186,7 @@ fn readers_of(name: &str) -> Readers {
 }
 
 fn check_follows(installed: &Bundle, bundle: &Bundle) -> Result<(), Failure> {
-    const START_OVER: &str = "use this machine's own bundle. To give up its part of the present cluster, stop both services, and \
+    const START_OVER: &str = "use this machine's own bundle. To give up its part of the present cluster, save a backup, stop both services, and \
                               move /etc/pintle and /var/lib/pintle away";
     if installed.cluster != bundle.cluster {
         return Err(Failure::with_help("the bundle is of another cluster than this machine", START_OVER));

@@ -34,8 +34,9 @@ pub(super) async fn wait(bundle: &Bundle, time_limit: Duration) -> Result<Readin
         let url = bundle.host.url(port);
 
         while let Err(problem) = client.get(&format!("{url}/readyz")).await {
-            let help =
-                format!("`journalctl --unit {unit}` shows why. Remove the cause, and repeat this command");
+            let help = format!(
+                "`journalctl --unit {unit}` shows why. Remove the cause, and repeat this command with the newest bundle"
+            );
             if property(unit, "ActiveState")? == "failed" {
                 return Err(Failure::with_help(format!("{unit} has failed"), &help));
             }
@@ -67,13 +68,12 @@ async fn missing_founders(bundle: &Bundle, client: &PageClient) -> Result<Option
     let Ok(metrics) = client.get(&format!("{}/metrics", bundle.host.url(CLIENT_PORT))).await else {
         return Ok(None);
     };
-    let has = |sample| metrics.lines().any(|line| line == sample);
     let absent = others::absent(bundle).await?;
-    if absent.is_empty() || has("etcd_server_has_leader 1") {
+    if absent.is_empty() || metrics.lines().any(|line| line == "etcd_server_has_leader 1") {
         return Ok(None);
     }
 
-    if bundle.membership == Membership::Initial && has("etcd_server_proposals_applied_total 0") {
+    if bundle.membership == Membership::Initial && !others::has_applied_entries(&metrics) {
         return Ok(Some(absent));
     }
     if 2 * absent.len() >= bundle.machines.len() {
