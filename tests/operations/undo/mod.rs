@@ -389,6 +389,23 @@ async fn undone_template_gets_no_replica_set() {
 }
 
 #[tokio::test]
+async fn deployment_that_came_and_went_leaves_no_replica_set() {
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let before = dev.ok("POST", &format!("{APPS}/deployments"), &workload("api", "good")).await;
+    let deployment = format!("{APPS}/deployments/bad");
+
+    send_as(dev, "ci", "POST", &format!("{APPS}/deployments"), &workload("bad", "bad")).await;
+    let created = dev.ok("GET", &deployment, "").await;
+    write_as_controller(dev, "POST", &format!("{APPS}/replicasets"), workload("bad-1", "bad"), &created)
+        .await;
+    send_as(dev, "ci", "DELETE", &deployment, &json!({})).await;
+    until_gone(dev, &format!("{APPS}/replicasets/bad-1")).await;
+
+    let line = format!("revert --user ci --since revision={} --apply", before.resource_version());
+    assert_has(&run(dev, &line).await, &["skip ReplicaSet default/bad-1"]);
+}
+
+#[tokio::test]
 async fn new_deployment_stays_if_it_has_adopted_an_older_replica_set() {
     let dev = &mut start(Arc::new(Directory::new()), &[]).await;
     let older = dev.ok("POST", &format!("{APPS}/replicasets"), &workload("older", "a")).await;

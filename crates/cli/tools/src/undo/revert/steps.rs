@@ -79,7 +79,7 @@ pub(super) fn make(
         if matches!(scope, Scope::Object(_)) { Releases::default() } else { Releases::of(changes, roles) };
     let last_foreign: HashMap<_, _> = with_role(Role::Foreign).map(|change| (change.key(), change)).collect();
     let guardians = if args.delete_created { guardians(changes, roles)? } else { HashSet::new() };
-    let of_undone_edits = replica_sets_of_edits(changes, roles)?;
+    let of_undone_changes = made_for_selected(changes, roles)?;
     let mut steps = Vec::new();
     for (key, mut events) in by_object {
         events.sort_by_key(|(change, _)| change.revision);
@@ -88,8 +88,8 @@ pub(super) fn make(
         let Some(mut step) = step_for(events, foreign, args) else { continue };
 
         step.is_named = matches!(scope, Scope::Object(_)) && scope.contains(first);
-        if matches!(step.action, Action::Create) && !step.is_named && of_undone_edits.contains(step.uid()) {
-            step.skip("it was made for an edit that is undone");
+        if matches!(step.action, Action::Create) && !step.is_named && of_undone_changes.contains(step.uid()) {
+            step.skip("it was made for a change that is undone");
         }
         if matches!(step.action, Action::Create) && deleted_by_others.contains(&key) {
             step.action = Action::Skip;
@@ -164,25 +164,35 @@ fn write_event(change: &ObjectChange) -> Result<Option<Event>, Failure> {
     })
 }
 
-/// UIDs of the ReplicaSets that controllers have created after a selected edit of their owner. If these came back, they
-/// would start Pods with the undone template.
-fn replica_sets_of_edits(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>, Failure> {
+/// UIDs of what controllers have made for selected changes: the dependents of a new object, and the ReplicaSets of an edit.
+/// If these came back, they would start Pods with the undone template.
+fn made_for_selected(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>, Failure> {
+    let mut created = HashSet::new();
     let mut edited = HashSet::new();
     let mut found = HashSet::new();
 
     for (change, role) in changes.iter().zip(roles) {
+        let is_new = change.action == ChangeAction::Created;
         let is_edit = *role == Role::Selected && change.action == ChangeAction::Changed;
-        let is_new_set =
-            change.action == ChangeAction::Created && change.object.starts_with("replicasets.apps/");
-        if !is_edit && !is_new_set {
+        if !is_edit && !is_new {
             continue;
         }
 
         let Some(former) = former_of(change, change.after.as_deref())? else { continue };
+        let uid = former.object.uid().to_owned();
         if is_edit {
-            edited.insert(former.object.uid().to_owned());
-        } else if former.controller().is_some_and(|owner| edited.contains(owner.text_at(&["uid"]))) {
-            found.insert(former.object.uid().to_owned());
+            edited.insert(uid);
+            continue;
+        }
+
+        let owner = former.controller().map_or("", |owner| owner.text_at(&["uid"]));
+        let is_for_edit = former.is("ReplicaSet") && edited.contains(owner);
+        let is_for_new_object =
+            (created.contains(owner) || found.contains(owner)) && !rules::holds_data(&former);
+        if is_for_edit || is_for_new_object {
+            found.insert(uid);
+        } else if *role == Role::Selected {
+            created.insert(uid);
         }
     }
     Ok(found)
