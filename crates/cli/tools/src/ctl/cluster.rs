@@ -16,7 +16,7 @@ use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
 use pintle_wire::etcdserverpb::{
-    AuthenticateRequest, Member, MemberListRequest, MemberListResponse, RangeRequest,
+    AuthenticateRequest, Member, MemberListRequest, MemberListResponse, RangeRequest, StatusRequest,
 };
 use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
 use std::cmp::Reverse;
@@ -223,6 +223,22 @@ impl Cluster {
         }
 
         Err(failed(with_advice(&lines.join("\n"), &errors)))
+    }
+
+    /// Connects to the member with the highest revision, which needs no quorum; to any if none reports its status.
+    pub(super) async fn connect_furthest(&self) -> Result<Connection, Failure> {
+        let with_progress = async |address: &Endpoint| {
+            let mut connection = self.connect(address).await.ok()?;
+            let status =
+                within(self.command_timeout, connection.maintenance.status(StatusRequest {})).await.ok()?;
+            Some((connection, (status.header?.revision, status.raft_applied_index)))
+        };
+
+        let members = join_all(self.addresses.iter().map(with_progress)).await;
+        match members.into_iter().flatten().min_by_key(|(_, progress)| Reverse(*progress)) {
+            Some((connection, _)) => Ok(connection),
+            None => self.connect_any().await,
+        }
     }
 
     /// Connects to a current member, or to any if none has a quorum.

@@ -2,9 +2,10 @@
 
 use super::cluster::{Cluster, WithoutQuorum};
 use pintle_command::failure::Failure;
-use pintle_command::terminal::spinner;
+use pintle_command::terminal::{printable, spinner};
 use pintle_storage::dial::TlsFiles;
 use pintle_wire::etcdserverpb::{MemberAddRequest, MemberRemoveRequest};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -17,6 +18,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct MemberChange {
     /// Client URLs of the members that stay.
     pub(crate) endpoints: Vec<String>,
+    /// Their peer URLs.
+    pub(crate) staying: Vec<String>,
     pub(crate) tls: TlsFiles,
     /// Peer URL of the member that leaves.
     pub(crate) removed: Option<String>,
@@ -25,11 +28,24 @@ pub(crate) struct MemberChange {
 }
 
 impl MemberChange {
-    /// A dry run only checks that the cluster has a quorum.
+    /// A dry run only checks that the cluster has a quorum, and the expected members.
     pub(crate) async fn run(&self, is_dry_run: bool) -> Result<(), Failure> {
         let _spinner = spinner("asking the storage members");
         let cluster = Cluster::with_tls(&self.endpoints, self.tls.clone(), REQUEST_TIMEOUT)?;
-        cluster.connect_best().await?.member_list(WithoutQuorum::Fail).await?;
+        let members = cluster.connect_best().await?.member_list(WithoutQuorum::Fail).await?.members;
+
+        // An outdated copy of the directory must not decide on the members.
+        let is_changed = |url: &String| self.removed.iter().chain(&self.added).any(|changed| changed == url);
+        let urls = members.iter().flat_map(|member| &member.peer_ur_ls);
+        if BTreeSet::from_iter(urls.clone().filter(|url| !is_changed(url)))
+            != BTreeSet::from_iter(&self.staying)
+        {
+            return Err(Failure::Usage(format!(
+                "the running cluster has other members than this directory: {}\nhelp: use the newest directory, or correct \
+                 this one with `pintle init --set-machines HOST...`",
+                printable(&Vec::from_iter(urls.cloned()).join(", "))
+            )));
+        }
         if is_dry_run {
             return Ok(());
         }

@@ -30,14 +30,14 @@ const VERIFY_NICENESS: i32 = 15;
 /// Version of the storage schema, as numbered by etcd.
 const STORAGE_VERSION: &str = "3.6.0";
 
-/// Saves a backup of a current member. Without a quorum any will do: the recovery from its loss begins with a backup.
+/// Saves a backup of a current member. Without a quorum the furthest will do: the recovery from its loss begins with a backup.
 pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> {
     let errors = match cluster.connect_current().await {
         Ok((connection, _)) => return save_from(connection, file).await,
         Err(errors) => errors,
     };
 
-    save_from(cluster.connect_any().await?, file).await?;
+    save_from(cluster.connect_furthest().await?, file).await?;
     errln!(
         "warning: the backup may lack acknowledged writes, because no member served a linearizable read\n{errors}"
     );

@@ -184,6 +184,16 @@ fn edit_of_any_file_outlasts_later_bundles() {
 }
 
 #[test]
+fn other_machines_for_a_restore_keep_the_cluster_and_found_no_empty_one() {
+    let site = Site::installed();
+    assert_eq!(site.update("--set-machines 10.0.0.1 10.0.0.4 10.0.0.5"), "");
+    for settings in [&site.read("etc/pintle/storage.env"), &site.bundle("10.0.0.5").files["storage.env"]] {
+        assert!(settings.contains("STATE=existing") && settings.contains(",10.0.0.4="), "{settings}");
+    }
+    assert_refused(Site::empty().init("--set-machines 10.0.0.1"), "no cluster.json");
+}
+
+#[test]
 fn lost_key_is_never_made_again() {
     let site = Site::installed();
     for name in

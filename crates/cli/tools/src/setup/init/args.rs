@@ -31,6 +31,9 @@ pub struct InitArgs {
     /// Remove a machine from the running cluster
     #[arg(long, value_name = "HOST")]
     pub(super) remove: Option<Host>,
+    /// Make the HOSTs the machines without changing any member, as before a restore at other addresses
+    #[arg(long, requires = "hosts", conflicts_with_all = ["add", "remove"])]
+    pub(super) set_machines: bool,
     /// Print what would change, and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -82,7 +85,7 @@ impl InitArgs {
     }
 
     fn new_cluster(&self) -> Result<Cluster, Failure> {
-        if self.hosts.is_empty() {
+        if self.hosts.is_empty() || self.set_machines {
             return Err(Failure::with_help(
                 format!("the directory `{}` has no cluster.json", self.directory.display()),
                 "name that of your cluster with --directory, or begin a new one: pintle init 10.0.0.1 10.0.0.2 10.0.0.3",
@@ -112,9 +115,12 @@ impl InitArgs {
             listed(&former.machines)
         );
         check_unique(&self.hosts)?;
-        if !self.hosts.is_empty() && BTreeSet::from_iter(&self.hosts) != BTreeSet::from_iter(&former.machines)
+        if !self.hosts.is_empty()
+            && !self.set_machines
+            && BTreeSet::from_iter(&self.hosts) != BTreeSet::from_iter(&former.machines)
         {
-            let help = "change a running cluster with --add and --remove; for a new cluster, name another --directory";
+            let help = "change a running cluster with --add and --remove, or prepare a restore with --set-machines. For a new \
+                        cluster, name another --directory";
             return Err(Failure::with_help(machines, help));
         }
         if self.service_cluster_ip_range.as_ref().is_some_and(|range| *range != former.service_range) {
@@ -141,7 +147,10 @@ impl InitArgs {
         }
         cluster.machines.extend(self.add.clone().filter(|host| !former.machines.contains(host)));
 
-        if self.add.is_some() || self.remove.is_some() {
+        if self.set_machines {
+            cluster.machines.clone_from(&self.hosts);
+        }
+        if self.add.is_some() || self.remove.is_some() || self.set_machines {
             cluster.membership = Membership::Existing;
         }
         Ok(cluster)

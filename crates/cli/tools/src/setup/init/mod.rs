@@ -49,7 +49,10 @@ pub fn run(args: &InitArgs) -> Result<(), Failure> {
     change_members(args, &plan)?;
     plan.changes.apply(0o700, None)?;
     plan.changes.report(false)?;
-    if let Some(path) = args.remove.as_ref().map(|host| plan.bundle_path(host)).filter(|path| path.exists()) {
+
+    let former = plan.former.iter().flat_map(|former| &former.machines);
+    let gone = former.filter(|host| !plan.cluster.machines.contains(host));
+    for path in gone.map(|host| plan.bundle_path(host)).filter(|path| path.exists()) {
         std::fs::remove_file(&path)
             .map_err(|error| Failure::file(&path, &error, "delete this outdated bundle"))?;
     }
@@ -65,6 +68,7 @@ fn change_members(args: &InitArgs, plan: &Plan<'_>) -> Result<(), Failure> {
     let pem = |name: String| Some(Pem::text(&name, plan.files[&name].clone().into_bytes()));
     let staying = plan.cluster.machines.iter().filter(|host| args.add.as_ref() != Some(host));
     let change = MemberChange {
+        staying: staying.clone().map(|host| host.url(PEER_PORT)).collect(),
         endpoints: staying.map(|host| host.url(CLIENT_PORT)).collect(),
         tls: ClientFiles {
             ca: pem(STORAGE_CA.certificate()),
@@ -75,6 +79,10 @@ fn change_members(args: &InitArgs, plan: &Plan<'_>) -> Result<(), Failure> {
         added: args.add.as_ref().map(|host| host.url(PEER_PORT)),
     };
     runtime::block_on(&mut Builder::new_current_thread(), change.run(args.dry_run)).map_err(|failure| {
+        if failure.is_permanent() {
+            return failure;
+        }
+
         // Its own advice is about the flags of `pintle ctl`.
         let failure = failure.to_string();
         let problem = failure.split("\nhelp: ").next().unwrap_or_default();
@@ -106,6 +114,9 @@ fn print_next_step(args: &InitArgs, plan: &Plan<'_>) -> Result<(), Failure> {
         ))?;
     }
     say(format!("The first certificate expires on {}.", Time::from_unix(plan.first_expiry)))?;
+    if args.set_machines {
+        say("The members were not changed. For a restore, install with --no-start first.")?;
+    }
     if let Some(host) = &args.remove {
         say(format!(
             "If {host} still runs, run `systemctl disable --now pintle-apiserver pintle-storage` there."

@@ -82,7 +82,7 @@ async fn missing_founders(bundle: &Bundle, client: &PageClient) -> Result<Option
                 "this machine is installed, but its member has no quorum without these:{}",
                 reasons(&absent)
             ),
-            "go on with `pintle install` there. This machine then becomes ready by itself",
+            "go on with `pintle install` there. If a majority has lost its data, see docs/install/systemd.md",
         ));
     }
     Ok(None)

@@ -47,7 +47,8 @@ impl LogFile {
         sources: Sources,
         tasks: &TaskTracker,
     ) -> Result<LogFile, LogFileError> {
-        let output = if config.path == Path::new("-") {
+        // Opened again, a redirected output would have two positions, and log lines would overwrite events.
+        let output = if config.path == Path::new("-") || config.path == Path::new("/dev/stdout") {
             Output::Stdout
         } else {
             let file = RotatingFile::open(config, sources, tasks)

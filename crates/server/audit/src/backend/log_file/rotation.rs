@@ -47,10 +47,9 @@ impl RotatingFile {
     ) -> io::Result<RotatingFile> {
         let file = open(&config.path)?;
         let metadata = file.metadata()?;
-        // `/dev/stdout` may lead to a regular file, which belongs to whoever started the server.
-        let is_stream = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"]
-            .iter()
-            .any(|start| config.path.starts_with(start));
+        // `/dev/stderr` may lead to a regular file, which belongs to whoever started the server.
+        let is_stream =
+            ["/dev/stderr", "/dev/fd", "/proc"].iter().any(|start| config.path.starts_with(start));
         let is_regular = metadata.is_file() && !is_stream;
         let is_rotated = config.max_size > 0 && is_regular;
         let opened = RotatingFile {
