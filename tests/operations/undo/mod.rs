@@ -356,7 +356,8 @@ fn workload(name: &str, image: &str) -> Json {
 /// controller for one.
 async fn write_as_controller(dev: &mut Dev, method: &str, path: &str, mut set: Json, owner: &Value) {
     const ACCOUNTS: &str = "/api/v1/namespaces/kube-system/serviceaccounts";
-    dev.ok("POST", ACCOUNTS, &json!({"metadata": {"name": "deployment-controller"}})).await;
+    let account = dev.send("POST", ACCOUNTS, &json!({"metadata": {"name": "deployment-controller"}})).await;
+    assert!([201, 409].contains(&account.status), "{}", account.text());
     let issued = dev.ok("POST", &format!("{ACCOUNTS}/deployment-controller/token"), "{}").await;
     let token = format!("Bearer {}", issued.text_at(&["status", "token"]));
 
@@ -389,20 +390,32 @@ async fn undone_template_gets_no_replica_set() {
 }
 
 #[tokio::test]
-async fn deployment_that_came_and_went_leaves_no_replica_set() {
+async fn deployment_that_came_and_went_leaves_only_what_it_had_adopted() {
     let dev = &mut start(Arc::new(Directory::new()), &[]).await;
-    let before = dev.ok("POST", &format!("{APPS}/deployments"), &workload("api", "good")).await;
+    let before = dev.ok("POST", &format!("{APPS}/replicasets"), &workload("older", "good")).await;
     let deployment = format!("{APPS}/deployments/bad");
 
     send_as(dev, "ci", "POST", &format!("{APPS}/deployments"), &workload("bad", "bad")).await;
     let created = dev.ok("GET", &deployment, "").await;
     write_as_controller(dev, "POST", &format!("{APPS}/replicasets"), workload("bad-1", "bad"), &created)
         .await;
+    write_as_controller(
+        dev,
+        "PUT",
+        &format!("{APPS}/replicasets/older"),
+        workload("older", "good"),
+        &created,
+    )
+    .await;
     send_as(dev, "ci", "DELETE", &deployment, &json!({})).await;
     until_gone(dev, &format!("{APPS}/replicasets/bad-1")).await;
+    until_gone(dev, &format!("{APPS}/replicasets/older")).await;
 
     let line = format!("revert --user ci --since revision={} --apply", before.resource_version());
-    assert_has(&run(dev, &line).await, &["skip ReplicaSet default/bad-1"]);
+    assert_has(
+        &run(dev, &line).await,
+        &["skip ReplicaSet default/bad-1", "created ReplicaSet default/older"],
+    );
 }
 
 #[tokio::test]

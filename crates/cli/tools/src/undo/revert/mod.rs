@@ -1,5 +1,6 @@
 //! `pintle revert`: undoes the edits and deletions of an object, in a namespace, or by one user since a moment.
 
+mod offspring;
 mod releases;
 mod selection;
 mod steps;
@@ -102,7 +103,7 @@ async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
         add_changes_of_releases(&client, &selection, &mut changes, &mut notes).await?;
     }
     let roles = selection.roles(&changes, &mut notes)?;
-    let steps = steps::make(&changes, &roles, &scope, args)?;
+    let steps = steps::make(&changes, &roles, &scope, args, &mut notes)?;
 
     let until = args.until.map(|until| format!(" until {until}")).unwrap_or_default();
     let work = Work {

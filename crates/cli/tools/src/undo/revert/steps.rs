@@ -1,9 +1,11 @@
 //! Turns the selected changes of each object into one step. What controllers have deleted comes back with the change
 //! that caused it.
 
+use super::offspring::Offspring;
 use super::releases::Releases;
 use super::selection::Role;
 use super::{RevertArgs, Scope};
+use crate::history_client::Notes;
 use crate::undo::edits::{self, Edit};
 use crate::undo::removals::{Removal, caused_by, former_of, removals_in};
 use crate::undo::step::{Action, Former, Replacement, Step};
@@ -33,6 +35,7 @@ pub(super) fn make(
     roles: &[Role],
     scope: &Scope,
     args: &RevertArgs,
+    notes: &mut Notes,
 ) -> Result<Vec<Step>, Failure> {
     let with_role = |wanted: Role| {
         changes.iter().zip(roles).filter(move |(_, role)| **role == wanted).map(|(change, _)| change)
@@ -61,11 +64,15 @@ pub(super) fn make(
     let foreign_roots = (0..removals.len()).filter(|position| roles[indexes[*position]] == Role::Foreign);
     let is_caused_by_others = caused_by(&removals, foreign_roots.collect());
 
+    let offspring = Offspring::of(changes, roles)?;
+    notes.add(offspring.notes_on_orphans(&removals), false);
+
     let mut deleted_by_others = HashSet::new();
     let mut recreated_namespaces = HashMap::new();
-    for (position, removal) in removals.into_iter().enumerate() {
+    for (position, mut removal) in removals.into_iter().enumerate() {
         let change = &changes[indexes[position]];
         if is_caused[position] {
+            offspring.release(&mut removal.former.object);
             by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
         } else if is_caused_by_others[position] && removal.replaced_at == u64::MAX {
             deleted_by_others.insert(change.key());
@@ -79,7 +86,6 @@ pub(super) fn make(
         if matches!(scope, Scope::Object(_)) { Releases::default() } else { Releases::of(changes, roles) };
     let last_foreign: HashMap<_, _> = with_role(Role::Foreign).map(|change| (change.key(), change)).collect();
     let guardians = if args.delete_created { guardians(changes, roles)? } else { HashSet::new() };
-    let of_undone_changes = made_for_selected(changes, roles)?;
     let mut steps = Vec::new();
     for (key, mut events) in by_object {
         events.sort_by_key(|(change, _)| change.revision);
@@ -88,7 +94,7 @@ pub(super) fn make(
         let Some(mut step) = step_for(events, foreign, args) else { continue };
 
         step.is_named = matches!(scope, Scope::Object(_)) && scope.contains(first);
-        if matches!(step.action, Action::Create) && !step.is_named && of_undone_changes.contains(step.uid()) {
+        if matches!(step.action, Action::Create) && !step.is_named && offspring.has_dependent(step.uid()) {
             step.skip("it was made for a change that is undone");
         }
         if matches!(step.action, Action::Create) && deleted_by_others.contains(&key) {
@@ -162,40 +168,6 @@ fn write_event(change: &ObjectChange) -> Result<Option<Event>, Failure> {
         }
         _ => None,
     })
-}
-
-/// UIDs of what controllers have made for selected changes: the dependents of a new object, and the ReplicaSets of an edit.
-/// If these came back, they would start Pods with the undone template.
-fn made_for_selected(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>, Failure> {
-    let mut created = HashSet::new();
-    let mut edited = HashSet::new();
-    let mut found = HashSet::new();
-
-    for (change, role) in changes.iter().zip(roles) {
-        let is_new = change.action == ChangeAction::Created;
-        let is_edit = *role == Role::Selected && change.action == ChangeAction::Changed;
-        if !is_edit && !is_new {
-            continue;
-        }
-
-        let Some(former) = former_of(change, change.after.as_deref())? else { continue };
-        let uid = former.object.uid().to_owned();
-        if is_edit {
-            edited.insert(uid);
-            continue;
-        }
-
-        let owner = former.controller().map_or("", |owner| owner.text_at(&["uid"]));
-        let is_for_edit = former.is("ReplicaSet") && edited.contains(owner);
-        let is_for_new_object =
-            (created.contains(owner) || found.contains(owner)) && !rules::holds_data(&former);
-        if is_for_edit || is_for_new_object {
-            found.insert(uid);
-        } else if *role == Role::Selected {
-            created.insert(uid);
-        }
-    }
-    Ok(found)
 }
 
 /// An edit that has lowered the replicas of a StatefulSet. With `whenScaled: Delete`, its claims go with the Pods.
