@@ -419,6 +419,25 @@ async fn deployment_that_came_and_went_leaves_only_what_it_had_adopted() {
 }
 
 #[tokio::test]
+async fn dependent_of_somebody_else_that_stays_away_is_a_difference() {
+    const CORE: &str = "/api/v1/namespaces/default";
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let before =
+        dev.ok("POST", &format!("{CORE}/configmaps"), &json!({"metadata": {"name": "before"}})).await;
+    send_as(dev, "ci", "POST", &format!("{CORE}/configmaps"), &json!({"metadata": {"name": "own"}})).await;
+    let owner = dev.ok("GET", &format!("{CORE}/configmaps/own"), "").await;
+
+    let owners = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "own", "uid": owner.uid()}]);
+    let secret = json!({"metadata": {"name": "key", "ownerReferences": owners}});
+    send_as(dev, "other", "POST", &format!("{CORE}/secrets"), &secret).await;
+    send_as(dev, "ci", "DELETE", &format!("{CORE}/configmaps/own"), &json!({})).await;
+    until_gone(dev, &format!("{CORE}/secrets/key")).await;
+
+    let line = format!("revert --user ci --since revision={} --apply", before.resource_version());
+    assert_has(&run_with_difference(dev, &line).await, &["somebody else has written it"]);
+}
+
+#[tokio::test]
 async fn new_deployment_stays_if_it_has_adopted_an_older_replica_set() {
     let dev = &mut start(Arc::new(Directory::new()), &[]).await;
     let older = dev.ok("POST", &format!("{APPS}/replicasets"), &workload("older", "a")).await;

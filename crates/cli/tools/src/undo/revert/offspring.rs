@@ -66,11 +66,14 @@ impl Offspring {
     }
 
     fn contains(&self, uid: &str) -> bool {
-        self.created.contains(uid) || self.has_dependent(uid)
+        self.created.contains(uid) || self.dependents.contains_key(uid)
     }
 
-    pub(super) fn has_dependent(&self, uid: &str) -> bool {
-        self.dependents.contains_key(uid)
+    /// A dependent that has got another owner since does not count.
+    pub(super) fn has_dependent(&self, object: &Value) -> bool {
+        let Some(dependent) = self.dependents.get(object.uid()) else { return false };
+        let mut owners = object.owner_references().iter().map(|owner| owner.text_at(&["uid"]));
+        owners.all(|owner| self.contains(owner) || dependent.owners.iter().any(|first| first == owner))
     }
 
     /// An object that the offspring has only adopted comes back without that owner, which will not replace it.

@@ -94,8 +94,15 @@ pub(super) fn make(
         let Some(mut step) = step_for(events, foreign, args) else { continue };
 
         step.is_named = matches!(scope, Scope::Object(_)) && scope.contains(first);
-        if matches!(step.action, Action::Create) && !step.is_named && offspring.has_dependent(step.uid()) {
+        if matches!(step.action, Action::Create)
+            && !step.is_named
+            && offspring.has_dependent(&step.former.object)
+        {
             step.skip("it was made for a change that is undone");
+            if last_foreign.contains_key(&key) {
+                step.differences
+                    .push("somebody else has written it; `pintle undelete` brings it back".to_owned());
+            }
         }
         if matches!(step.action, Action::Create) && deleted_by_others.contains(&key) {
             step.action = Action::Skip;
