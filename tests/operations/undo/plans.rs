@@ -300,3 +300,39 @@ async fn writes_of_the_status_do_not_hide_an_edit() {
     }
     assert_has(&run(dev, "history deploy/web").await, &["deployments.apps/web created"]);
 }
+
+#[tokio::test]
+async fn what_others_have_lost_with_a_new_object_is_named() {
+    let dev = &mut start_dev().await;
+    let pods = "/api/v1/namespaces/default/pods";
+    let pod = json!({"metadata": {"name": "old"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+    let since = revision_of(&dev.ok("POST", pods, &pod).await);
+
+    let temporary = format!("{CONFIG_MAPS}/temporary");
+    send_as(dev, "ci", "POST", CONFIG_MAPS, &config_map("temporary")).await;
+    send_as(dev, "bob", "PATCH", &temporary, &json!({"data": {"of": "bob"}})).await;
+    send_as(dev, "ci", "DELETE", &temporary, &json!({})).await;
+
+    send_as(dev, "ci", "POST", &format!("{APPS}/replicasets"), &workload("new", "a")).await;
+    let set = dev.ok("GET", &format!("{APPS}/replicasets/new"), "").await;
+    let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "new", "uid": set.uid(), "controller": true});
+    let controller = "system:serviceaccount:kube-system:replicaset-controller";
+    send_as(
+        dev,
+        controller,
+        "PATCH",
+        &format!("{pods}/old"),
+        &json!({"metadata": {"ownerReferences": [owner]}}),
+    )
+    .await;
+    send_as(dev, controller, "DELETE", &format!("{pods}/old"), &json!({})).await;
+
+    let line = format!("revert --user ci --since {since} --delete-created --apply");
+    assert_has(
+        &run_with_difference(dev, &line).await,
+        &["default/temporary it existed only because", "default/old a new workload adopted and deleted it"],
+    );
+
+    run(dev, "undelete cm/temporary pod/old --apply").await;
+    run(dev, &line).await;
+}

@@ -138,6 +138,11 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
     {
         report.notes.push(format!("The list may begin too early or too late, because {why}."));
     }
+    if request.query.first("continue").is_none() && source.has_only_one_clock_for(start) {
+        let note = "Only one copy of history reaches back that far, so nothing confirms its clock. Check that these \
+                    are the changes that you mean.";
+        report.notes.push(note.to_owned());
+    }
 
     let mut page = Page::read(request, &source, &scope, start, period.last.revision).await?;
     let mut latest = page.earlier_versions(request, &source, start).await?;

@@ -46,6 +46,18 @@ impl Source<'_> {
         Some(format!("the clock of member {member} differs from that of this API server"))
     }
 
+    /// Whether only one of several archives has a compacted revision, so that no other can confirm its time.
+    pub(crate) fn has_only_one_clock_for(&self, revision: u64) -> bool {
+        let is_compacted = self.recent.as_ref().is_some_and(|(_, oldest)| revision < oldest.revision);
+        let has_revision = |reader: &Reader| {
+            spans_of(reader)
+                .iter()
+                .any(|span| (span.first().revision..=span.last.revision).contains(&revision))
+        };
+        let copies = self.readers.iter().filter(|reader| has_revision(reader)).count();
+        is_compacted && copies == 1 && self.readers.len() + self.problems.len() > 1
+    }
+
     /// Why the times of a revision and of the next one can't be trusted. A clock that was corrected during a restart leaves no
     /// trace in its own archive, so this also compares the archives with each other.
     pub(crate) async fn doubt_about_times(&self, revision: u64) -> Result<Option<String>, Status> {

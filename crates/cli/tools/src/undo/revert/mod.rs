@@ -1,5 +1,6 @@
 //! `pintle revert`: undoes the edits and deletions of an object, in a namespace, or by one user since a moment.
 
+mod losses;
 mod offspring;
 mod releases;
 mod selection;

@@ -18,6 +18,10 @@ pub(super) struct Offspring {
     dependents: HashMap<String, Dependent>,
     /// The newest Service with each namespace and name. Endpoints have no reference to it.
     services: HashMap<(String, String), String>,
+    /// Namespaces and names of the new StatefulSets. Their claims have no reference to them.
+    stateful_sets: Vec<(String, String)>,
+    /// The titles of those claims.
+    claims: HashMap<String, String>,
 }
 
 struct Dependent {
@@ -54,6 +58,13 @@ impl Offspring {
             self.services.insert(name, uid.clone());
         } else if new.is("Endpoints") {
             owners.extend(self.services.get(&name).cloned());
+        } else if new.is("StatefulSet") && role == Role::Selected {
+            self.stateful_sets.push(name);
+        } else if new.is("PersistentVolumeClaim")
+            && role != Role::Selected
+            && self.is_claim_of_new_set(&new.object)
+        {
+            self.claims.insert(uid.clone(), new.title());
         }
 
         let is_cause =
@@ -65,7 +76,14 @@ impl Offspring {
         }
     }
 
-    fn contains(&self, uid: &str) -> bool {
+    /// A claim is named after its template and its Pod: `data-web-0`.
+    fn is_claim_of_new_set(&self, claim: &Value) -> bool {
+        let Some((start, _ordinal)) = claim.name().rsplit_once('-') else { return false };
+        let mut sets = self.stateful_sets.iter();
+        sets.any(|(namespace, set)| namespace == claim.namespace() && start.ends_with(&format!("-{set}")))
+    }
+
+    pub(super) fn contains(&self, uid: &str) -> bool {
         self.created.contains(uid) || self.dependents.contains_key(uid)
     }
 
@@ -92,8 +110,28 @@ impl Offspring {
         }
     }
 
-    /// A sentence for each dependent that has outlived its owners, as after `kubectl delete --cascade=orphan`.
-    pub(super) fn notes_on_orphans(&self, removals: &[Removal]) -> Vec<String> {
+    /// If the change deletes an older object that the offspring controls, or changes its spec, this returns that object as it
+    /// was before. For example, a new Deployment adopts an older ReplicaSet, and scales it down.
+    pub(super) fn harmed_by(&self, change: &ObjectChange) -> Result<Option<Former>, Failure> {
+        let Some(before) = former_of(change, change.before.as_deref())? else { return Ok(None) };
+        let is_controlled = before.controller().is_some_and(|owner| self.contains(owner.text_at(&["uid"])));
+        let uid = before.object.uid();
+        if !is_controlled
+            || self.contains(uid)
+            || self.claims.contains_key(uid)
+            || rules::is_terminating(&before.object)
+        {
+            return Ok(None);
+        }
+
+        let after = former_of(change, change.after.as_deref())?;
+        let has_other_spec = after.is_some_and(|after| after.object["spec"] != before.object["spec"]);
+        Ok((change.is_removal() || has_other_spec).then_some(before))
+    }
+
+    /// A sentence for each claim of a new StatefulSet, and for each dependent that has outlived its owners, as after
+    /// `kubectl delete --cascade=orphan`.
+    pub(super) fn notes_on_leftovers(&self, removals: &[Removal]) -> Vec<String> {
         let removed: HashSet<&str> = removals.iter().map(|removal| removal.former.object.uid()).collect();
         let is_gone_for_good = |owner: &String| self.contains(owner) && removed.contains(owner.as_str());
 
@@ -102,6 +140,13 @@ impl Offspring {
             if !removed.contains(uid.as_str()) && owners.iter().all(is_gone_for_good) {
                 notes.push(format!(
                     "{title} has outlived an owner that these changes created. The revert does not delete it."
+                ));
+            }
+        }
+        for (uid, title) in &self.claims {
+            if !removed.contains(uid.as_str()) {
+                notes.push(format!(
+                    "{title} was made for a StatefulSet that these changes created. It stays, because it may hold data."
                 ));
             }
         }

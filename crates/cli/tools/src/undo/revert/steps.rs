@@ -4,7 +4,7 @@
 use super::offspring::Offspring;
 use super::releases::Releases;
 use super::selection::Role;
-use super::{RevertArgs, Scope};
+use super::{RevertArgs, Scope, losses};
 use crate::history_client::Notes;
 use crate::undo::edits::{self, Edit};
 use crate::undo::removals::{Removal, caused_by, former_of, removals_in};
@@ -65,13 +65,15 @@ pub(super) fn make(
     let is_caused_by_others = caused_by(&removals, foreign_roots.collect());
 
     let offspring = Offspring::of(changes, roles)?;
-    notes.add(offspring.notes_on_orphans(&removals), false);
+    notes.add(offspring.notes_on_leftovers(&removals), false);
 
+    let mut undone_removals = HashSet::new();
     let mut deleted_by_others = HashSet::new();
     let mut recreated_namespaces = HashMap::new();
     for (position, mut removal) in removals.into_iter().enumerate() {
         let change = &changes[indexes[position]];
         if is_caused[position] {
+            undone_removals.insert(removal.former.object.uid().to_owned());
             offspring.release(&mut removal.former.object);
             by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
         } else if is_caused_by_others[position] && removal.replaced_at == u64::MAX {
@@ -99,10 +101,6 @@ pub(super) fn make(
             && offspring.has_dependent(&step.former.object)
         {
             step.skip("it was made for a change that is undone");
-            if last_foreign.contains_key(&key) {
-                step.differences
-                    .push("somebody else has written it; `pintle undelete` brings it back".to_owned());
-            }
         }
         if matches!(step.action, Action::Create) && deleted_by_others.contains(&key) {
             step.action = Action::Skip;
@@ -142,6 +140,8 @@ pub(super) fn make(
         releases.name_disagreement(&mut step);
         steps.push(step);
     }
+
+    losses::add(&mut steps, changes, roles, &undone_removals, &offspring)?;
     Ok(steps)
 }
 
