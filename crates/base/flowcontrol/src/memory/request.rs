@@ -19,6 +19,8 @@ const PIECE_BYTES: usize = 512;
 pub(super) const GRANULE: usize = 8 * 1024;
 /// A connection may always begin requests up to this many bytes with its own, such as a health check.
 const CONNECTION_ALLOWANCE: usize = 128 * 1024;
+/// Bytes of [`Part::Values`] that a request may have in a tight budget.
+const SMALL_VALUES: usize = 4 << 20;
 
 /// What a request needs memory for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +29,8 @@ pub enum Part {
     Body,
     /// Stored objects that it has read. Released when the handler returns.
     Objects,
+    /// Values that its rules and policies build. Released when the handler returns.
+    Values,
     /// What produces its response, the pieces that wait for the client included.
     Response,
 }
@@ -55,6 +59,7 @@ struct Needs {
     handler: usize,
     body: usize,
     objects: usize,
+    values: usize,
     response: usize,
     unsent: usize,
 }
@@ -64,6 +69,7 @@ impl Needs {
         match part {
             Part::Body => &mut self.body,
             Part::Objects => &mut self.objects,
+            Part::Values => &mut self.values,
             Part::Response => &mut self.response,
         }
     }
@@ -73,12 +79,12 @@ impl Needs {
         self.unsent.saturating_sub(self.response) / GRANULE * GRANULE
     }
 
-    /// The charge in a budget of `capacity`. It is at most half of that, so that every request can be served
-    /// at some time.
+    /// The charge in a budget of `capacity`. It is at most half of that, so that every object can be served
+    /// at some time. Values count in full, because no limit of objects bounds them.
     fn charge(&self, capacity: usize) -> usize {
         let work = self.head + self.handler + self.body + self.objects;
         let all = REQUEST_BYTES + work + self.response.max(self.unsent);
-        all.next_multiple_of(GRANULE).min(capacity / 2)
+        all.next_multiple_of(GRANULE).min(capacity / 2) + self.values
     }
 }
 
@@ -146,6 +152,21 @@ impl RequestMemory {
         self.try_change(&mut state, &flow, part, bytes)
     }
 
+    /// Raises [`Part::Values`]. Large values never make the budget tight: they may be too many for any budget, and must not
+    /// displace other clients on the way there.
+    ///
+    /// # Errors
+    /// If there is no room. Nothing changes then.
+    pub fn try_reserve_values(&self, bytes: usize) -> Result<(), NoMemory> {
+        let budget = self.budget();
+        let added = bytes.saturating_sub(self.reserved(Part::Values));
+        if added > 0 && bytes > SMALL_VALUES && budget.used().saturating_add(added) > budget.tight_from() {
+            self.count_rejection(self.state.lock().charge.flow());
+            return Err(NoMemory);
+        }
+        self.try_reserve(Part::Values, bytes)
+    }
+
     /// Raises the reservation of a response that has begun. That goes before new requests of its flow.
     ///
     /// # Errors
@@ -181,6 +202,11 @@ impl RequestMemory {
         has_room
     }
 
+    /// Whether its connection is being closed to free memory.
+    pub fn has_lost_its_connection(&self) -> bool {
+        self.connection.is_closed()
+    }
+
     /// Bytes of a part.
     pub fn reserved(&self, part: Part) -> usize {
         *self.state.lock().needs.part(part)
@@ -195,7 +221,7 @@ impl RequestMemory {
     pub fn handler_returned(&self) {
         let running = self.handlers.fetch_sub(1, Relaxed);
         if running == 1 {
-            self.change(|needs| *needs = Needs { handler: 0, body: 0, objects: 0, ..*needs });
+            self.change(|needs| *needs = Needs { handler: 0, body: 0, objects: 0, values: 0, ..*needs });
         }
     }
 
@@ -235,6 +261,13 @@ impl RequestMemory {
         state.charge.set(budget, bytes);
     }
 
+    fn count_rejection(&self, flow: &Arc<Flow>) {
+        self.budget().rejected(flow);
+        if let Some(usage) = self.usage.get() {
+            usage.rejection.get_or_init(|| Rejection::Memory);
+        }
+    }
+
     fn try_change(
         &self,
         state: &mut State,
@@ -249,10 +282,7 @@ impl RequestMemory {
         let before = state.charge.bytes();
 
         if let Err(no_memory) = state.charge.try_set(budget, flow, needs.charge(budget.capacity())) {
-            budget.rejected(flow);
-            if let Some(usage) = self.usage.get() {
-                usage.rejection.get_or_init(|| Rejection::Memory);
-            }
+            self.count_rejection(flow);
             return Err(no_memory);
         }
 

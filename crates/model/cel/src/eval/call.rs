@@ -74,6 +74,9 @@ impl<'a> Evaluation<'_, 'a> {
             Some(error) => Err(error),
             None => dispatch(name, overloads, &values, &self.context),
         };
+        if let Ok(Val::String(text)) = &result {
+            self.context.allocate(text.len());
+        }
         self.charge(runtime::after(name, overload, result.as_ref().unwrap_or(&Val::Null)))?;
         result
     }

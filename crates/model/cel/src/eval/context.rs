@@ -1,9 +1,10 @@
-//! What functions share during an evaluation: compiled regular expressions, and a limit of their work.
+//! What functions share during an evaluation: compiled regular expressions, a limit of their work, and a count of
+//! their memory.
 
 use super::EvalError;
 use crate::check::Patterns;
 use crate::value::{Val, take_parsed_bytes};
-use pintle_meta::evaluation::count_steps;
+use pintle_meta::evaluation::{count_bytes, count_steps, release_bytes};
 use pintle_meta::regexp::{self, OutOfSteps};
 use pintle_meta::{KubernetesVersion, Str};
 use std::cell::{Cell, RefCell};
@@ -37,6 +38,8 @@ pub(crate) struct Context<'a> {
     steps: Cell<u64>,
     /// Steps at the start.
     steps_max: u64,
+    /// Memory of the values that the evaluation has built, and may still use.
+    built_bytes: Cell<usize>,
 }
 
 impl<'a> Context<'a> {
@@ -51,6 +54,7 @@ impl<'a> Context<'a> {
             last_pattern: RefCell::new(None),
             steps: Cell::new(steps_max),
             steps_max,
+            built_bytes: Cell::new(0),
         }
     }
 
@@ -80,9 +84,42 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
-    /// Counts the steps to copy this number of values.
+    /// Counts the memory and the time for new values. A function calls this in advance if its result can be much larger
+    /// than its arguments. It adds no cost, so an expression never fails because of it.
+    pub(crate) fn allocate(&self, bytes: usize) {
+        count_steps((bytes / WRITTEN) as u64);
+        self.hold(bytes);
+    }
+
+    fn hold(&self, bytes: usize) {
+        count_bytes(bytes);
+        self.built_bytes.set(self.built_bytes.get() + bytes);
+    }
+
+    pub(super) fn built_bytes(&self) -> usize {
+        self.built_bytes.get()
+    }
+
+    /// Counts the result of a part of the expression, which began at `built_before` bytes. A result that contains no other
+    /// values frees all that were built for it, as in `text.split(',').size()`.
+    #[inline]
+    pub(super) fn count_result(&self, built_before: usize, result: &Val<'_>) {
+        let built = self.built_bytes.get() - built_before;
+        let own = result.unshared_bytes();
+        if own > built {
+            self.allocate(own - built);
+        } else if built > 0 && result.is_scalar() {
+            let kept = result.bytes().min(built);
+            release_bytes(built - kept);
+            self.built_bytes.set(built_before + kept);
+        }
+    }
+
+    /// Counts the steps and the memory to copy this number of values.
     pub(crate) fn copy(&self, values: usize) -> Result<(), EvalError> {
-        self.work((values as u64).saturating_mul(COPY))
+        self.work((values as u64).saturating_mul(COPY))?;
+        self.hold(values * size_of::<Val<'_>>());
+        Ok(())
     }
 
     /// Counts the steps to read this number of bytes.
@@ -90,9 +127,11 @@ impl<'a> Context<'a> {
         if bytes < READ { Ok(()) } else { self.work((bytes / READ) as u64) }
     }
 
-    /// Counts the steps to write this number of bytes.
+    /// Counts the steps and the memory to write this number of bytes.
     pub(crate) fn write(&self, bytes: usize) -> Result<(), EvalError> {
-        self.work((bytes / WRITTEN) as u64)
+        self.work((bytes / WRITTEN) as u64)?;
+        self.hold(bytes);
+        Ok(())
     }
 
     /// Counts the steps to read the texts among the arguments of a function.

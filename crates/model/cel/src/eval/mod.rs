@@ -89,7 +89,8 @@ impl<'v, 'a> Evaluation<'v, 'a> {
             return Ok(value.clone());
         }
 
-        match checked.ast.kind(id) {
+        let built_before = self.context.built_bytes();
+        let result = match checked.ast.kind(id) {
             ExprKind::Missing => Err(EvalError::NoOverload),
             ExprKind::Literal(literal) => Ok(Val::from(literal)),
             ExprKind::Call(call) if !attribute::is_attribute(call) => self.call(id, call),
@@ -100,7 +101,9 @@ impl<'v, 'a> Evaluation<'v, 'a> {
             ExprKind::Map(entries) => self.map(entries),
             ExprKind::Object { type_name, fields } => self.object(type_name, fields),
             ExprKind::Comprehension(comprehension) => self.comprehension(comprehension),
-        }
+        };
+        self.context.count_result(built_before, result.as_ref().unwrap_or(&Val::Null));
+        result
     }
 
     /// Result of an expression whose error does not end the evaluation. Only the cost limit does.

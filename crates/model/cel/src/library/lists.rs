@@ -110,9 +110,12 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("list_slice", "list(T).slice(int, int): list(T)", slice),
         ("list_flatten", "list(list(T)).flatten(): list(T)", flatten),
         ("list_flatten_int", "list(dyn).flatten(int): list(dyn)", flatten),
-        ("lists_range", "lists.range(int): list(int)", |_, values| match values {
+        ("lists_range", "lists.range(int): list(int)", |context, values| match values {
             [Val::Int(count)] if *count > RANGE_MAX => Err(EvalError::new("the list is too long")),
-            [Val::Int(count)] => Ok(Val::list((0..*count).map(Val::Int).collect())),
+            [Val::Int(count)] => {
+                context.allocate(usize::try_from(*count).unwrap_or_default() * size_of::<Val<'_>>());
+                Ok(Val::list((0..*count).map(Val::Int).collect()))
+            }
             _ => Err(EvalError::NoOverload),
         }),
         ("list_reverse", "list(T).reverse(): list(T)", |_, values| match values {

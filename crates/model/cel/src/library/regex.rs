@@ -30,6 +30,7 @@ fn find_all<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     // A negative limit means no limit.
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
 
+    context.allocate(text.len() + limit.min(text.len()) * size_of::<&str>());
     let found = find(context, text, pattern, limit)?;
     context.copy(found.len())?;
     Ok(Val::list(found.into_iter().map(Val::string).collect()))

@@ -31,13 +31,13 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("string_trim", "string.trim(): string", |_, values| convert(values, |text| text.trim().to_owned())),
         ("string_replace_string_string", "string.replace(string, string): string", replace),
         ("string_replace_string_string_int", "string.replace(string, string, int): string", replace),
-        ("string_split_string", "string.split(string): list(string)", |_, values| split(values)),
-        ("string_split_string_int", "string.split(string, int): list(string)", |_, values| split(values)),
+        ("string_split_string", "string.split(string): list(string)", split),
+        ("string_split_string_int", "string.split(string, int): list(string)", split),
         ("string_substring_int", "string.substring(int): string", |_, values| substring(values)),
         ("string_substring_int_int", "string.substring(int, int): string", |_, values| substring(values)),
         ("strings_quote", "strings.quote(string): string", |_, values| convert(values, quote)),
-        ("list_join", "list(string).join(): string", |_, values| join(values)),
-        ("list_join_string", "list(string).join(string): string", |_, values| join(values)),
+        ("list_join", "list(string).join(): string", join),
+        ("list_join_string", "list(string).join(string): string", join),
     ]
 }
 
@@ -132,7 +132,7 @@ fn replace<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::string(text.replacen(old.as_str(), new, limit)))
 }
 
-fn split<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
+fn split<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (text, separator, limit) = match values {
         [Val::String(text), Val::String(separator)] => (text, separator, -1),
         [Val::String(text), Val::String(separator), Val::Int(limit)] => (text, separator, *limit),
@@ -140,6 +140,9 @@ fn split<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     };
     // A negative limit means no limit.
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+
+    let count = text.splitn(limit, separator.as_str()).count();
+    context.allocate(text.len() + count * size_of::<(&str, Val<'_>)>());
 
     let parts: Vec<&str> = if limit == 0 {
         Vec::new()
@@ -179,7 +182,7 @@ fn substring<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::string(&text[from..to]))
 }
 
-fn join<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
+fn join<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (list, separator) = match values {
         [Val::List(list)] => (list, ""),
         [Val::List(list), Val::String(separator)] => (list, separator.as_str()),
@@ -188,6 +191,7 @@ fn join<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
 
     let mut joined = String::new();
     for (index, item) in list.iter().enumerate() {
+        let length_before = joined.len();
         if index > 0 {
             joined += separator;
         }
@@ -196,6 +200,7 @@ fn join<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
             other => return Err(EvalError::new(format!("join: invalid input: {other}"))),
         }
         check_length(joined.len())?;
+        context.allocate(size_of::<Val<'_>>() + joined.len() - length_before);
     }
     Ok(Val::string(joined))
 }

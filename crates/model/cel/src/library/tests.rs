@@ -1,6 +1,8 @@
 //! Functions of Kubernetes' libraries, through whole expressions.
 
 use crate::{Environment, Val};
+use pintle_meta::evaluation::{LongEvaluations, Shortage};
+use std::sync::Arc;
 
 #[track_caller]
 fn evaluate(text: &str) -> Result<String, String> {
@@ -223,4 +225,32 @@ fn many_nodes_with_large_types_are_rejected() {
 #[test]
 fn checks_of_long_expressions_take_linear_time() {
     assert_eq!(evaluate(&format!("1 == 1{}", "&& 1 == 1".repeat(11_000))).unwrap(), "true");
+}
+
+#[test]
+fn values_need_memory_while_they_are_kept_and_time_in_any_case() {
+    let text = "a".repeat(10_000);
+    let literal = format!("[{}]", ["i"; 1000].join(","));
+    for built in [
+        "text.split('')",
+        "text.findAll('a')",
+        "text + text",
+        "text.upperAscii()",
+        "bytes(text)",
+        "[text].join()",
+        "lists.range(1000)",
+        &literal,
+    ] {
+        let run = |places: usize, iteration: &str| {
+            let expression = format!("['{text}'].all(text, lists.range(250).{iteration})");
+            LongEvaluations::new(places).run(Arc::new(|bytes| bytes <= 1 << 20), || evaluate(&expression))
+        };
+        assert_eq!(run(1, &format!("map(i, {built}).size() > 0")), Err(Shortage::Memory), "{built}");
+
+        let dropping = format!("all(i, ({built}).size() > 0)");
+        assert!(run(1, &dropping).is_ok(), "{built}");
+        if built.contains("split") {
+            assert_eq!(run(0, &dropping), Err(Shortage::Places));
+        }
+    }
 }

@@ -239,6 +239,27 @@ impl<'a> Val<'a> {
         }
     }
 
+    /// Estimates the memory that nothing but this value refers to, without that of the values in it. A string does not
+    /// tell whether it is shared, so the call that returns it counts it.
+    #[inline]
+    pub(crate) fn unshared_bytes(&self) -> usize {
+        match self {
+            Val::Bytes(bytes) if Arc::strong_count(bytes) == 1 => bytes.len(),
+            Val::List(List::Items { items, .. }) if Arc::strong_count(items) == 1 => size_of_val(&items[..]),
+            Val::List(List::Sum { items, .. }) if Arc::strong_count(items) == 1 => size_of_val(&items[..]),
+            Val::Map(Map::Entries { entries, .. }) if Arc::strong_count(entries) == 1 => {
+                // A node of a B-tree has room for eleven entries, and may be half empty.
+                (2 * entries.len()).max(11) * size_of::<(Key, Val<'_>)>()
+            }
+            _ => 0,
+        }
+    }
+
+    /// Whether the value can contain no other values.
+    pub(crate) fn is_scalar(&self) -> bool {
+        !matches!(self, Val::List(_) | Val::Map(_) | Val::Optional(Some(_)) | Val::Extension(_))
+    }
+
     /// Whether this is a list or map that is read by the type of a schema.
     pub(crate) fn has_schema(&self) -> bool {
         match self {

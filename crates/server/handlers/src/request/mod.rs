@@ -241,8 +241,10 @@ async fn process(
 
     match usage.flow.get() {
         Some(flow) if needs_thread => {
+            let memory = acting.received.body.memory().cloned();
             let work = Box::pin(handle(Arc::clone(&server), acting, warnings, permit));
-            let work = usage.scope(flow_control::limit_evaluation(server.flows.evaluations.clone(), work));
+            let work =
+                usage.scope(flow_control::limit_evaluation(server.flows.evaluations.clone(), memory, work));
             threads.spawn(flow, &usage, work.in_current_span()).await
         }
         _ => {

@@ -18,8 +18,10 @@ use http_body_util::BodyExt;
 use memory::{reserve_for_bytes, reserve_for_decoding};
 use pintle_auth::Unauthenticated;
 use pintle_context::{AuditAnnotations, MeasuredRequest, Query, Received, RequestInfo};
+use pintle_flowcontrol::memory::NoMemory;
 use pintle_flowcontrol::wait_for_client;
 use pintle_meta::Status;
+use pintle_resources::no_memory_status;
 use pintle_transport::{ClientConnection, DISCARDED_MAX, Incoming, LongTarget, Response, response};
 use std::sync::Arc;
 use std::time::Duration;
@@ -187,7 +189,10 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
     let mut first = Bytes::new();
     let mut all = BytesMut::new();
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Status::bad_request(error.to_string()))?;
+        let frame = frame.map_err(|error| match body.memory() {
+            Some(memory) if memory.has_lost_its_connection() => no_memory_status(NoMemory),
+            _ => Status::bad_request(error.to_string()),
+        })?;
         let Ok(data) = frame.into_data() else { continue };
 
         let length = first.len() + all.len() + data.len();
