@@ -7,6 +7,22 @@ async fn start_dev() -> Dev {
     start(Arc::new(Directory::new()), &[]).await
 }
 
+/// History takes an impersonated controller for a person, so this server has a token for one.
+async fn start_dev_for_controller() -> Dev {
+    let directory = Arc::new(Directory::new());
+    let tokens = "manager,system:kube-controller-manager,1,system:masters\n";
+    let flag = directory.write_flag("--token-auth-file", "controller.csv", tokens);
+    start(directory, &["--", &flag]).await
+}
+
+async fn send_as_controller(dev: &Dev, method: &str, path: &str, body: &Json) {
+    let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
+    let headers = [("content-type", content_type), ("authorization", "Bearer manager")];
+    let mut client = dev.server.connect(Identity::Anonymous, Protocol::H2).await;
+    let reply = client.send(request(method, path, &headers, body.to_string())).await.unwrap();
+    assert!(reply.status < 300, "{}", reply.text());
+}
+
 fn config_map(name: &str) -> Json {
     json!({"metadata": {"name": name}, "data": {"a": "1"}})
 }
@@ -303,7 +319,7 @@ async fn writes_of_the_status_do_not_hide_an_edit() {
 
 #[tokio::test]
 async fn what_others_have_lost_with_a_new_object_is_named() {
-    let dev = &mut start_dev().await;
+    let dev = &mut start_dev_for_controller().await;
     let pods = "/api/v1/namespaces/default/pods";
     let pod = json!({"metadata": {"name": "old"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
     let since = revision_of(&dev.ok("POST", pods, &pod).await);
@@ -316,23 +332,72 @@ async fn what_others_have_lost_with_a_new_object_is_named() {
     send_as(dev, "ci", "POST", &format!("{APPS}/replicasets"), &workload("new", "a")).await;
     let set = dev.ok("GET", &format!("{APPS}/replicasets/new"), "").await;
     let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "new", "uid": set.uid(), "controller": true});
-    let controller = "system:serviceaccount:kube-system:replicaset-controller";
-    send_as(
+    send_as_controller(
         dev,
-        controller,
         "PATCH",
         &format!("{pods}/old"),
         &json!({"metadata": {"ownerReferences": [owner]}}),
     )
     .await;
-    send_as(dev, controller, "DELETE", &format!("{pods}/old"), &json!({})).await;
+    send_as_controller(dev, "DELETE", &format!("{pods}/old"), &json!({})).await;
 
-    let line = format!("revert --user ci --since {since} --delete-created --apply");
+    let line = format!("revert --user ci --since {since} --apply");
     assert_has(
         &run_with_difference(dev, &line).await,
-        &["default/temporary it existed only because", "default/old a new workload adopted and deleted it"],
+        &["default/temporary it came and went", "default/old a new workload adopted and deleted it"],
     );
 
     run(dev, "undelete cm/temporary pod/old --apply").await;
     run(dev, &line).await;
+}
+
+#[tokio::test]
+async fn replica_set_gets_its_replicas_back_and_is_not_left_to_another_deployment() {
+    let dev = &mut start_dev_for_controller().await;
+    let deployments = format!("{APPS}/deployments");
+    let set = format!("{APPS}/replicasets/web");
+    let adopt = async |dev: &mut Dev, replicas: u32| {
+        let uid = dev.ok("GET", &format!("{deployments}/web"), "").await.uid().to_owned();
+        let owner = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": uid, "controller": true});
+        for patch in
+            [json!({"metadata": {"ownerReferences": [owner]}}), json!({"spec": {"replicas": replicas}})]
+        {
+            send_as_controller(dev, "PATCH", &set, &patch).await;
+        }
+    };
+    let before = dev.ok("POST", &format!("{APPS}/replicasets"), &workload("web", "good")).await;
+
+    send_as(dev, "ci", "POST", &deployments, &workload("web", "bad")).await;
+    adopt(dev, 0).await;
+    send_as(dev, "ci", "DELETE", &format!("{deployments}/web"), &json!({})).await;
+    until_gone(dev, &set).await;
+    run(dev, &format!("revert --user ci --since {} --apply", revision_of(&before))).await;
+    assert_eq!(dev.ok("GET", &set, "").await["spec"], before["spec"]);
+
+    let mut twin = workload("web", "good");
+    dev.ok("POST", &deployments, &twin).await;
+    dev.ok("PATCH", &set, &json!({"metadata": {"labels": twin["spec"]["selector"]["matchLabels"]}})).await;
+    adopt(dev, 1).await;
+    twin["metadata"]["name"] = "twin".into();
+    dev.ok("POST", &deployments, &twin).await;
+    delete(dev, &format!("{deployments}/web")).await;
+    until_gone(dev, &set).await;
+    assert_has(
+        &run(dev, "undelete deploy/web").await,
+        &["create Deployment default/web create ReplicaSet default/web"],
+    );
+}
+
+#[tokio::test]
+async fn renamed_service_gets_its_node_port_back() {
+    let dev = &mut start_dev().await;
+    let services = "/api/v1/namespaces/default/services";
+    let service = |name: &str| json!({"metadata": {"name": name}, "spec": {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}});
+    let since = revision_of(&dev.ok("POST", services, &service("old")).await);
+    delete(dev, &format!("{services}/old")).await;
+    dev.ok("POST", services, &service("new")).await;
+
+    run(dev, &format!("revert ns/default --since {since} --delete-created --apply")).await;
+    let old = dev.ok("GET", &format!("{services}/old"), "").await;
+    assert_eq!(old.items_at(&["spec", "ports"])[0]["nodePort"].as_int(), Some(30080));
 }

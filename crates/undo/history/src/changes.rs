@@ -181,16 +181,17 @@ fn is_derived_from_status(change: &ObjectChange) -> bool {
     is_derived && change.is_by_controller && change.action == ChangeAction::Changed
 }
 
-/// Whether a controller has updated an object without giving it other owners. An undo must know what controllers have
-/// created or adopted, because those objects come and go with their owners.
+/// Whether a controller has updated an object without giving it other owners, or scaling a ReplicaSet. An undo must know
+/// what controllers have created or adopted, because those objects come and go with their owners.
 fn is_routine_update(change: &ObjectChange) -> bool {
-    let owners = |json: &Option<String>| {
+    let relevant = |json: &Option<String>| {
         let object = parse(json.as_ref()?.as_bytes()).ok()?;
-        Some(object.owner_references().to_vec())
+        let replicas = object["spec"]["replicas"].as_int().filter(|_| object.kind() == "ReplicaSet");
+        Some((object.owner_references().to_vec(), replicas))
     };
     change.is_by_controller
         && change.action == ChangeAction::Changed
-        && owners(&change.before) == owners(&change.after)
+        && relevant(&change.before) == relevant(&change.after)
 }
 
 /// Adds the users, and applies what depends on them.

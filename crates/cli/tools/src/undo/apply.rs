@@ -231,6 +231,15 @@ async fn create(target: Target<'_>, step: &mut Step, owners: &finish::Owners) ->
             error.has_code(StatusCode::CONFLICT) || error.has_code(StatusCode::UNPROCESSABLE_ENTITY);
         if may_exist && let Some(live) = target.get(&step.former.path()?).await? {
             check_tenant(target, step, &live)?;
+            let has_same_owner =
+                !object.owner_references().is_empty() && live.owner_references() == object.owner_references();
+            if step.former.is("ReplicaSet") && has_same_owner {
+                // Its Deployment was faster, and knew nothing of a rollout that was under way.
+                let patch =
+                    Value::from([("spec", Value::from([("replicas", object["spec"]["replicas"].clone())]))]);
+                step.live = Some(target.patch(&step.former.path()?, &patch).await?);
+                return Ok(());
+            }
             if !rules::is_plain_default_account(&live) {
                 step.action = Action::Compare;
             }

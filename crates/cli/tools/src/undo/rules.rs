@@ -102,6 +102,31 @@ pub(super) fn phase(former: &Former) -> Phase {
     }
 }
 
+/// A controller gives each new object its own values of these, so they are no part of a replacement.
+pub(super) fn without_controller_annotations(mut object: Value) -> Value {
+    let all = object.remove_meta("annotations").unwrap_or_default();
+    let names = all.as_map().into_iter().flat_map(|map| map.keys());
+    let others = names.filter(|name| !CONTROLLER_ANNOTATIONS.iter().any(|start| name.starts_with(start)));
+    let kept: pintle_meta::Map = others.map(|name| (name.clone(), all[name.as_str()].clone())).collect();
+    if !kept.is_empty() {
+        object.set_meta("annotations", kept);
+    }
+    object
+}
+
+/// The ClusterIPs and node ports of a Service.
+pub(super) fn allocations(former: &Former) -> Vec<String> {
+    if !former.is("Service") {
+        return Vec::new();
+    }
+    let spec = &former.object["spec"];
+    let ports =
+        spec.items_at(&["ports"]).iter().map(|port| &port["nodePort"]).chain([&spec["healthCheckNodePort"]]);
+    let addresses =
+        spec.items_at(&["clusterIPs"]).iter().filter_map(Value::as_str).filter(|ip| *ip != "None");
+    ports.filter_map(Value::as_int).map(|port| port.to_string()).chain(addresses.map(str::to_owned)).collect()
+}
+
 pub(super) fn is_terminating(object: &Value) -> bool {
     object.deletion_timestamp().is_some()
 }

@@ -111,6 +111,9 @@ pub(super) struct Step {
     /// The object that has to be deleted before the create, because it has the name.
     #[serde(skip)]
     pub(super) displaced: Option<Value>,
+    /// Whether it is new, and has something that a restored object needs.
+    #[serde(skip)]
+    pub(super) is_in_the_way: bool,
     pub(super) phase: rules::Phase,
     /// Length of the longest chain of its dependents in its phase.
     #[serde(skip)]
@@ -132,6 +135,7 @@ impl Step {
             replacement: None,
             is_changed_by_others: false,
             displaced: None,
+            is_in_the_way: false,
             height: 0,
             action,
             progress: Progress::Planned,
@@ -151,13 +155,18 @@ impl Step {
 
     /// Whether two neighbours of a sorted plan may be carried out at the same time. One guard may reject the next one.
     pub(super) fn is_independent_of(&self, next: &Step) -> bool {
-        let position = |step: &Step| (step.is_new(), step.phase, step.height);
+        let position = |step: &Step| (step.comes_last(), step.phase, step.height);
         position(self) == position(next) && self.phase != rules::Phase::Guards
     }
 
     /// Whether the undone changes have created it.
     pub(super) fn is_new(&self) -> bool {
         matches!(self.action, Action::Delete | Action::Keep)
+    }
+
+    /// Others may use a new object until they are set back.
+    pub(super) fn comes_last(&self) -> bool {
+        self.is_new() && !self.is_in_the_way
     }
 
     /// The live object that it is going to delete.

@@ -1,5 +1,6 @@
 //! Finds out what is to be done with each object, and in which order. It changes nothing.
 
+mod adoption;
 mod collected;
 mod dependents;
 mod dry_runs;
@@ -38,7 +39,9 @@ pub(super) async fn make(
     let skipped = &target.args.choices.skip;
     let mut left_out = leave_out(steps, skipped);
     leave_to_controllers(steps);
-    sort(steps);
+    free_addresses_first(steps);
+    let contested = adoption::contested_owners(target, steps).await?;
+    sort(steps, &contested);
 
     plan_steps(target, steps).await?;
     skip_workloads_of_other_owners(steps);
@@ -176,9 +179,21 @@ fn leave_to_controllers(steps: &mut [Step]) {
     }
 }
 
+/// A new Service that has taken the node port or the ClusterIP of a removed one is deleted before that one is created.
+fn free_addresses_first(steps: &mut [Step]) {
+    let restored = steps.iter().filter(|step| matches!(step.action, Action::Create));
+    let needed: HashSet<String> = restored.flat_map(|step| rules::allocations(&step.former)).collect();
+    for step in steps.iter_mut().filter(|step| matches!(step.action, Action::Delete)) {
+        if rules::allocations(&step.former).iter().any(|held| needed.contains(held)) {
+            step.is_in_the_way = true;
+            step.phase = Phase::Containers;
+        }
+    }
+}
+
 /// Sorts by phase, and puts each owner after its dependents. So an operator never sees its object without the Secret
-/// that this one had, and a Deployment finds its ReplicaSets.
-fn sort(steps: &mut Vec<Step>) {
+/// that this one had, and a Deployment finds its ReplicaSets. Only the [`adoption::contested_owners`] come before those.
+fn sort(steps: &mut Vec<Step>, contested: &HashSet<String>) {
     let positions: HashMap<&str, usize> = steps.iter().map(Step::uid).zip(0..).collect();
     let mut references = Vec::new();
     for (dependent, step) in
@@ -186,21 +201,27 @@ fn sort(steps: &mut Vec<Step>) {
     {
         let owners = step.former.object.owner_references().iter();
         let owners = owners.filter_map(|owner| positions.get(owner.text_at(&["uid"])).copied());
-        references.extend(
-            owners.filter(|owner| steps[*owner].phase != Phase::Containers).map(|owner| (dependent, owner)),
-        );
+        for owner in owners.filter(|owner| steps[*owner].phase != Phase::Containers) {
+            let is_owner_first = step.former.is("ReplicaSet") && contested.contains(steps[owner].uid());
+            references.push(if is_owner_first { (owner, dependent) } else { (dependent, owner) });
+            if is_owner_first {
+                references.extend(
+                    adoption::newer_set(steps, step, &steps[owner]).map(|newest| (dependent, newest)),
+                );
+            }
+        }
     }
 
     let mut ranks: Vec<(Phase, usize)> = steps.iter().map(|step| (step.phase, 0)).collect();
     for _ in 0..OWNERS_MAX {
-        for &(dependent, owner) in &references {
-            let (phase, height) = ranks[dependent];
-            ranks[owner] = ranks[owner].max((phase, height + 1));
+        for &(earlier, later) in &references {
+            let (phase, height) = ranks[earlier];
+            ranks[later] = ranks[later].max((phase, height + 1));
         }
     }
 
     let mut ranked: Vec<_> = ranks.into_iter().zip(std::mem::take(steps)).collect();
-    ranked.sort_by_cached_key(|(rank, step)| (step.is_new(), *rank, step.former.title()));
+    ranked.sort_by_cached_key(|(rank, step)| (step.comes_last(), *rank, step.former.title()));
     steps.extend(ranked.into_iter().map(|((phase, height), step)| Step { phase, height, ..step }));
 }
 

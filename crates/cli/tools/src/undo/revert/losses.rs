@@ -1,8 +1,10 @@
-//! What the selected changes have cost others, and no step can give back. Each such loss makes the command fail.
+//! What the selected changes have cost others, beyond the objects that they have written. A loss that no step
+//! makes up for lets the command fail.
 
 use super::offspring::Offspring;
 use super::selection::Role;
 use crate::undo::removals::Removal;
+use crate::undo::rules;
 use crate::undo::step::{Action, Former, Step};
 use pintle_command::failure::Failure;
 use pintle_meta::Object;
@@ -21,41 +23,61 @@ pub(super) fn add(
     let mut positions: HashMap<String, usize> =
         steps.iter().enumerate().map(|(position, step)| (step.uid().to_owned(), position)).collect();
 
+    // Such an owner gets its former spec, and then restores what it has adopted by itself.
+    let replacements: HashSet<String> =
+        steps.iter().filter_map(|step| Some(step.replacement.as_ref()?.uid.clone())).collect();
+    let mut handled = HashSet::new();
+
     for (former, loss) in find(changes, roles, offspring)? {
-        if matches!(loss, Loss::EditsOfOthers) && !undone_removals.contains(former.object.uid()) {
+        let uid = former.object.uid().to_owned();
+        let is_relevant = match loss {
+            Loss::EditsOfOthers => undone_removals.contains(&uid),
+            Loss::AdoptedAndDeleted | Loss::AdoptedAndScaled => {
+                former.controller().is_some_and(|owner| !replacements.contains(owner.text_at(&["uid"])))
+            }
+        };
+        // The first change knows the state before the incident.
+        if !is_relevant || !handled.insert((uid.clone(), loss)) {
             continue;
         }
 
-        let position = *positions.entry(former.object.uid().to_owned()).or_insert(steps.len());
+        let replicas = former.object["spec"]["replicas"].as_int().unwrap_or_default();
+        let position = *positions.entry(uid).or_insert(steps.len());
         if position == steps.len() {
             steps.push(Step::new(former, Action::Skip));
         }
 
         let step = &mut steps[position];
-        let text = match loss {
-            Loss::EditsOfOthers | Loss::AdoptedAndDeleted if step.is_restored() => continue,
-            Loss::EditsOfOthers => {
-                "it existed only because of the undone changes, but somebody else has written it; if it is wanted, \
-                 `pintle undelete` brings it back"
-            }
-            Loss::AdoptedAndDeleted => {
-                "a new workload adopted and deleted it; once that workload is gone, `pintle undelete` brings it back"
-            }
-            Loss::AdoptedAndChanged => {
-                "a new workload adopted it and changed its spec; `pintle history` shows how"
-            }
-        };
-        if !step.differences.iter().any(|known| known == text) {
-            step.differences.push(text.to_owned());
+        if !step.is_restored() {
+            step.differences.push(loss.describe(replicas));
+        } else if loss == Loss::AdoptedAndScaled {
+            rules::set(&mut step.former.object, &["spec", "replicas"], replicas.into());
         }
     }
     Ok(())
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Loss {
     EditsOfOthers,
     AdoptedAndDeleted,
-    AdoptedAndChanged,
+    AdoptedAndScaled,
+}
+
+impl Loss {
+    fn describe(self, replicas: i64) -> String {
+        match self {
+            Loss::EditsOfOthers => {
+                "it came and went, but somebody else has written it; if it is wanted, `pintle undelete` brings it back".to_owned()
+            }
+            Loss::AdoptedAndDeleted => {
+                "a new workload adopted and deleted it; once that workload is gone, `pintle undelete` brings it back".to_owned()
+            }
+            Loss::AdoptedAndScaled => format!(
+                "a new workload adopted and scaled it; delete that one with --cascade=orphan, and scale this one to {replicas}"
+            ),
+        }
+    }
 }
 
 fn find(
@@ -79,7 +101,7 @@ fn find(
         } else if *role == Role::Incidental
             && let Some(former) = offspring.harmed_by(change)?
         {
-            let loss = if change.is_removal() { Loss::AdoptedAndDeleted } else { Loss::AdoptedAndChanged };
+            let loss = if change.is_removal() { Loss::AdoptedAndDeleted } else { Loss::AdoptedAndScaled };
             losses.push((former, loss));
         } else if written_by_others.contains(&change.key())
             && let Some(removal) = Removal::of_change(change)?

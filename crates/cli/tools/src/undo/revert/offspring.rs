@@ -110,7 +110,7 @@ impl Offspring {
         }
     }
 
-    /// If the change deletes an older object that the offspring controls, or changes its spec, this returns that object as it
+    /// If the change deletes an older object that the offspring controls, or scales it, this returns that object as it
     /// was before. For example, a new Deployment adopts an older ReplicaSet, and scales it down.
     pub(super) fn harmed_by(&self, change: &ObjectChange) -> Result<Option<Former>, Failure> {
         let Some(before) = former_of(change, change.before.as_deref())? else { return Ok(None) };
@@ -125,8 +125,9 @@ impl Offspring {
         }
 
         let after = former_of(change, change.after.as_deref())?;
-        let has_other_spec = after.is_some_and(|after| after.object["spec"] != before.object["spec"]);
-        Ok((change.is_removal() || has_other_spec).then_some(before))
+        let is_scaled =
+            after.is_some_and(|after| after.object["spec"]["replicas"] != before.object["spec"]["replicas"]);
+        Ok((change.is_removal() || is_scaled).then_some(before))
     }
 
     /// A sentence for each claim of a new StatefulSet, and for each dependent that has outlived its owners, as after

@@ -351,5 +351,6 @@ fn undo_replacement(step: &mut Step, created: &Former) {
             rules::set(&mut before, &["spec", field], created.object["spec"][field].clone());
         }
     }
-    step.action = Action::Update(vec![Edit::new(&before, &created.object)]);
+    let [before, after] = [before, created.object.clone()].map(rules::without_controller_annotations);
+    step.action = Action::Update(vec![Edit::new(&before, &after)]);
 }
