@@ -1,5 +1,7 @@
 //! Resources of processes, according to the kernel, and of their files.
 
+use std::collections::HashMap;
+use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
@@ -42,6 +44,23 @@ pub fn memory(pid: u32) -> io::Result<Memory> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let bytes = |name: &str| number_after(name, &status).unwrap_or_default() * 1024;
     Ok(Memory { resident: bytes("VmRSS:"), peak: bytes("VmHWM:"), anonymous: bytes("RssAnon:") })
+}
+
+/// How often each thread of a process has gone to sleep, by its directory in /proc.
+///
+/// # Errors
+/// If the process has ended.
+pub fn sleeps(pid: u32) -> io::Result<HashMap<OsString, u64>> {
+    let mut sleeps = HashMap::new();
+    for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
+        let thread = thread?;
+        // The thread may have ended in the meantime.
+        let status = fs::read_to_string(thread.path().join("status")).unwrap_or_default();
+        sleeps.extend(
+            number_after("voluntary_ctxt_switches:", &status).map(|count| (thread.file_name(), count)),
+        );
+    }
+    Ok(sleeps)
 }
 
 /// Memory of the machine that new processes can use, in bytes.

@@ -32,6 +32,11 @@ const FLAGS: [&str; 3] = ["--etcd-prefix=/$name", "--etcd-certfile=$name.crt", "
 const CONFIG_MAPS: &str = "/api/v1/namespaces/load/configmaps";
 const FLOOD_CLIENTS: usize = 32;
 const FLOOD_OBJECT_BYTES: usize = 16 << 10;
+/// A controller manager and a scheduler renew every 2 s, and an API server every 10 s.
+const RENEWALS_PER_DAY: usize = 2 * 43_200 + 8640;
+const RENEWING_CLIENTS: usize = 16;
+/// Time until the watch history has expired, and the allocator has returned its memory.
+const EXPIRY_TIME: Duration = Duration::from_secs(330);
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Example:\n  pintle-load tenants kube-apiserver,etcd pintle")]
@@ -48,6 +53,9 @@ pub(crate) struct TenantsArgs {
     /// Duration of each phase: settling, idle, light load, and light load beside the flood
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
     seconds: u32,
+    /// Also measure an API server after the Lease renewals of a day; needs --limit 100000000, and takes six minutes more
+    #[arg(long)]
+    day: bool,
 }
 
 /// Title, unit and value.
@@ -116,7 +124,7 @@ impl TenantsArgs {
         }
 
         let count = tenants as f64;
-        Ok(vec![
+        let mut figures = vec![
             ("tenants", COUNT, count),
             ("resident memory per tenant", "MB", memory / count),
             ("resident memory per tenant, members only", "MB", member_memory / count),
@@ -127,7 +135,11 @@ impl TenantsArgs {
             ("p99 beside the flood", "ms", flooded.latency(0.99)),
             ("failures of other tenants", "requests", failures().map(|(_, count)| count).sum::<u64>() as f64),
             ("writes rejected at the limit", COUNT, f64::from(at_limit.get())),
-        ])
+        ];
+        if self.day {
+            figures.extend(after_a_day(&pool, pids[1], phase).await?);
+        }
+        Ok(figures)
     }
 
     async fn start(&self, contender: &Contender) -> Result<ControlPlane, Failure> {
@@ -190,6 +202,43 @@ impl TenantsArgs {
         };
         measure(String::new(), "requests", &[], &meter, work).await
     }
+}
+
+/// Renews Leases in the second tenant, whose API server is `pid`, and then watches that server idle for `phase`.
+async fn after_a_day(pool: &Pool, pid: u32, phase: Duration) -> Result<[Figure; 3], Failure> {
+    let progress = bar(RENEWALS_PER_DAY as u64, "renewals");
+    let renew = async |client: usize| {
+        let name = format!("holder-{client}");
+        let path = format!("/apis/coordination.k8s.io/v1/namespaces/load/leases/{name}");
+        let mut lease = manifests::named("Lease", &name);
+        set(&mut lease, &["apiVersion"], "coordination.k8s.io/v1");
+        for second in 0..RENEWALS_PER_DAY / RENEWING_CLIENTS {
+            pool.client(1).discard(&apply(&path, &manifests::renewed(lease.clone(), second))).await?;
+            progress.inc(1);
+        }
+        Ok::<_, Failure>(())
+    };
+    try_join_all((0..RENEWING_CLIENTS).map(&renew)).await?;
+    progress.finish_and_clear();
+
+    eprintln!("waiting {EXPIRY_TIME:?} for the watch history to expire");
+    sleep(EXPIRY_TIME).await;
+    let sleeps_before = usage::sleeps(pid)?;
+    let cpu_before = usage::cpu(pid)?;
+    sleep(phase).await;
+
+    let sleeps = usage::sleeps(pid)?;
+    let wakeups: u64 =
+        sleeps.iter().map(|(thread, count)| count - sleeps_before.get(thread).unwrap_or(&0)).sum();
+    Ok([
+        ("after a day: anonymous memory of an API server", "MB", usage::memory(pid)?.anonymous as f64 / 1e6),
+        (
+            "after a day: its idle CPU",
+            "millicores",
+            (usage::cpu(pid)? - cpu_before).div_duration_f64(phase) * 1e3,
+        ),
+        ("after a day: wakeups of its threads", "a second", wakeups as f64 / phase.as_secs_f64()),
+    ])
 }
 
 /// Creates objects in the first tenant without a pause, whatever the responses are.

@@ -1,10 +1,12 @@
 //! State of an operation that is retried: the delay before the next attempt, and whether a failure is news for the log.
 //!
-//! Nothing here sleeps, logs or draws random numbers. Callers add jitter from their own source.
+//! It also has the timer of periodic checks. Nothing here logs or draws random numbers. Callers add jitter from their own source.
 
 mod log_limit;
+mod ticks;
 
 pub use log_limit::LogLimit;
+pub use ticks::{align_ticks, multiple_after, next_tick, note_activity, tick_after};
 
 use std::time::Duration;
 use tokio::time::Instant;

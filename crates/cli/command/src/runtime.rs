@@ -119,7 +119,12 @@ impl Shared {
             let has_busy_worker = before.iter().zip(&after).any(|(old, new)| old == new && !is_parked(*new));
             let parked = after.iter().filter(|count| is_parked(**count)).count();
             if parked == after.len() {
-                thread::park();
+                // The first call may return at once, for a worker that has run and gone to sleep since.
+                while park_counts(runtime).into_iter().all(is_parked)
+                    && !self.is_stopped.load(Ordering::Relaxed)
+                {
+                    thread::park();
+                }
             } else if has_busy_worker && parked > 0 {
                 // The worker that runs this task then takes over the sockets and timers.
                 drop(runtime.spawn(async {}));

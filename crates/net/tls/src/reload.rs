@@ -80,7 +80,9 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         {
             let has_files = self.sources.iter().any(|source| matches!(source, Pem::File(_)));
             let mut state = self.state.lock();
-            if !has_files || state.read.elapsed() < READ_EVERY {
+            // The task that follows the files comes at each tick, which may be a little less than a second later.
+            let due = pintle_retry::tick_after(state.read, READ_EVERY).min(state.read + READ_EVERY);
+            if !has_files || Instant::now() < due {
                 return Arc::clone(&state.value);
             }
             state.read = Instant::now();

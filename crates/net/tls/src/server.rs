@@ -11,6 +11,7 @@ use crate::revocable::TrackedClient;
 use crate::verify::CaBundle;
 use crate::{AllowedClients, TlsError, TlsProtocol};
 use parking_lot::Mutex;
+use pintle_retry::next_tick;
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
@@ -199,6 +200,8 @@ impl ServerTls {
         loop {
             if let Some(crl) = &self.0.trust.crl {
                 crl.observe();
+                // A revoked client may have nothing but watches.
+                pintle_retry::note_activity();
 
                 // A disk that hangs must not keep a new list from closing connections.
                 let written = tokio::time::timeout(RELOAD_INTERVAL, crl.write_copy()).await;
@@ -209,7 +212,7 @@ impl ServerTls {
                 }
                 has_failed = !matches!(written, Ok(Ok(())));
             }
-            tokio::time::sleep(RELOAD_INTERVAL).await;
+            next_tick(RELOAD_INTERVAL).await;
             self.reload().await;
         }
     }

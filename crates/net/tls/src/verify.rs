@@ -57,6 +57,14 @@ impl CaBundle {
         self.certificates.iter().any(|first| other.certificates.iter().any(|other| first.der == other.der))
     }
 
+    /// Whether a certificate that one of these CAs issues can be valid for `other`, as far as both bundles show.
+    pub fn leads_to(&self, other: &CaBundle) -> bool {
+        let leads_to = |ca: &Certificate, trusted: &Certificate| {
+            ca.der == trusted.der || ca.parsed.is_issued_by(&trusted.parsed)
+        };
+        self.certificates.iter().any(|ca| other.certificates.iter().any(|trusted| leads_to(ca, trusted)))
+    }
+
     /// Subjects of the CAs, for the certificate request in a handshake.
     pub fn subjects(&self) -> Vec<DistinguishedName> {
         self.certificates

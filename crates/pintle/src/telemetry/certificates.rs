@@ -4,12 +4,11 @@ use metrics::{Key, Label, describe_gauge, gauge};
 use pintle_command::clock;
 use pintle_command::pki::RENEW_WITHIN;
 use pintle_meta::time::Time;
-use pintle_retry::LogLimit;
+use pintle_retry::{LogLimit, next_tick};
 use pintle_tls::{EXPIRY_METRIC, LoadedCertificate, loaded_certificates, reload_all};
 use std::collections::HashSet;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -45,7 +44,7 @@ pub(crate) fn watch_certificates() -> JoinSet<()> {
     JoinSet::from_iter([async {
         let warnings = LogLimit::new(WARNING_INTERVAL);
         loop {
-            sleep(CHECK_INTERVAL).await;
+            next_tick(CHECK_INTERVAL).await;
             reload_all().await;
             for certificate in loaded_certificates() {
                 warn_if_due(&certificate, &warnings);

@@ -2,7 +2,7 @@
 //! resource keeps all of its own. When it is exceeded, the resource that uses the most is trimmed first, so that a busy
 //! resource does not take the history of a quiet one.
 //!
-//! Ring buffers have two budgets: a fixed one for changes of any age, and a larger one for recent changes.
+//! Ring buffers have two budgets: a fixed one for changes that have not expired, and a larger one for recent changes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -55,7 +55,7 @@ impl Budget {
     }
 
     /// Lets the ring buffers grow to `limit` with changes that are younger than `recent`, and drops the older ones that
-    /// exceed a resource's share of the fixed budget.
+    /// exceed a resource's share of the fixed budget, or have expired.
     pub(crate) async fn fit_rings(&self, limit: usize, recent: Duration) {
         self.ring_limit.store(limit.max(self.ring_bytes), Ordering::Relaxed);
 
@@ -69,6 +69,9 @@ impl Budget {
                 if excess == 0 || !resource.shrink_ring(excess.min(STEP_BYTES_MAX), recent) {
                     break;
                 }
+                tokio::task::yield_now().await;
+            }
+            while resource.expire_ring(STEP_BYTES_MAX) {
                 tokio::task::yield_now().await;
             }
         }

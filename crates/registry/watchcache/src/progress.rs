@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use pintle_retry::tick_after;
 use pintle_storage::{Result, Storage};
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::config::Timing;
 use crate::reflector::Reflector;
@@ -19,8 +20,13 @@ pub(crate) async fn run(
 ) {
     let has_waiters = || reflectors.iter().any(|reflector| reflector.synced.has_waiters());
     loop {
-        let pause = if has_waiters() { timing.progress_interval } else { timing.progress_idle_interval };
-        if timeout(pause, waiter_added.notified()).await.is_ok() {
+        let now = Instant::now();
+        let due = if has_waiters() {
+            now + timing.progress_interval
+        } else {
+            tick_after(now, timing.progress_idle_interval)
+        };
+        if timeout_at(due, waiter_added.notified()).await.is_ok() {
             // The watch mostly catches up within this time.
             sleep(timing.progress_delay).await;
             if !has_waiters() {

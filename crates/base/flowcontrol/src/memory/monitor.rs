@@ -24,7 +24,7 @@ const INSPECTION_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval between two log lines of one kind.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// The margin is this fraction (1/n) of the limit. The budget is never smaller than the margin.
-const MARGIN_SHARE: usize = 16;
+pub(super) const MARGIN_SHARE: usize = 16;
 /// Minimum margin, in bytes.
 const MARGIN_MIN: usize = 16 << 20;
 
@@ -74,11 +74,14 @@ impl MemoryMonitor {
         self.budget.has_demand.store(false, Relaxed);
 
         if !self.budget.is_tight() {
-            let inspection = self.last_inspection + INSPECTION_INTERVAL;
-            let _is_idle = timeout_at(inspection, self.budget.demand.notified()).await;
+            let _is_idle = timeout_at(self.next_inspection(), self.budget.demand.notified()).await;
         }
         // Demand ends the wait above, but samples still keep their minimum interval.
         sleep_until(earliest).await;
+    }
+
+    fn next_inspection(&self) -> Instant {
+        pintle_retry::tick_after(self.last_inspection, INSPECTION_INTERVAL)
     }
 
     fn limit(&self) -> Option<usize> {
@@ -92,7 +95,7 @@ impl MemoryMonitor {
     }
 
     fn sample(&mut self) {
-        let is_inspection_due = self.last_inspection.elapsed() >= INSPECTION_INTERVAL;
+        let is_inspection_due = Instant::now() >= self.next_inspection();
         if is_inspection_due {
             self.last_inspection = Instant::now();
             self.system.refresh();

@@ -183,6 +183,12 @@ impl ResourceCache {
         })
     }
 
+    /// Drops up to about `bytes_max` of expired changes. Returns whether there were any.
+    pub(crate) fn expire_ring(&self, bytes_max: usize) -> bool {
+        let bytes = self.read(|state| state.ring.expired_bytes(bytes_max));
+        bytes > 0 && self.shrink_ring(bytes, Duration::ZERO)
+    }
+
     /// Drops the encoded events that no watcher is likely to need.
     pub(crate) fn drop_old_encoded(&self, now: Instant) {
         if self.encoded_bytes() > 0 {

@@ -24,6 +24,13 @@ const ENCODED_AGE_MAX: Duration = Duration::from_secs(2);
 /// Estimated size of an encoded event without its bytes.
 const ENCODED_OVERHEAD: usize = 160;
 
+/// Age at which a change expires. With default settings, storage may have compacted it by then.
+const CHANGE_AGE_MAX: Duration = Duration::from_secs(300);
+/// Number of the newest changes that never expire. kube-apiserver keeps as many, however old they are.
+///
+/// Upstream: cacher.defaultLowerBoundCapacity
+const LASTING_CHANGES: usize = 100;
+
 /// Sequence number of a change. Never reused within a resource.
 pub(crate) type Seq = u64;
 
@@ -141,6 +148,19 @@ impl Ring {
 
         spare_capacity::release(&mut self.slots);
         spare_capacity::release(&mut self.encoded_order);
+    }
+
+    /// The size of the oldest changes that have expired. It stops counting at `bytes_max`.
+    pub(super) fn expired_bytes(&self, bytes_max: usize) -> usize {
+        let now = Instant::now();
+        let mut bytes = 0;
+        for Slot { change, .. } in self.slots.iter().take(self.slots.len().saturating_sub(LASTING_CHANGES)) {
+            if bytes >= bytes_max || change.received + CHANGE_AGE_MAX > now {
+                break;
+            }
+            bytes += change.size(self.cached);
+        }
+        bytes
     }
 
     /// Removes and returns all changes, oldest first.

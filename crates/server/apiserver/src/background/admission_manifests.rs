@@ -3,6 +3,7 @@
 use metrics::{Key, gauge};
 use pintle_admission::ManifestLoad;
 use pintle_handlers::Server;
+use pintle_retry::next_tick;
 use pintle_telemetry::ConfigReloads;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,7 @@ pub(super) fn start(server: Arc<Server>) -> Option<impl Future<Output = ()>> {
 
 async fn run(server: Arc<Server>) {
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        next_tick(POLL_INTERVAL).await;
 
         let shared = Arc::clone(&server);
         match tokio::task::spawn_blocking(move || shared.access.admission.reload_manifests()).await {

@@ -1,6 +1,7 @@
 //! Replaces the issuers of JSON Web Tokens when the file of `--authentication-config` changes.
 
 use pintle_auth::{AuthenticationFile, JwtAuthenticators};
+use pintle_retry::next_tick;
 use pintle_sources::Sources;
 use pintle_telemetry::ConfigReloads;
 use std::time::Duration;
@@ -16,7 +17,7 @@ pub(crate) async fn run(
 ) {
     let mut last_error = None;
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        next_tick(POLL_INTERVAL).await;
 
         match file.reload(&authenticators).await {
             // The same error in a later version of the file is another failure.

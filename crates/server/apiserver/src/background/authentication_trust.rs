@@ -9,12 +9,13 @@ use pintle_handlers::{Server, loopback};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Status, Value};
 use pintle_resources::CachedResource;
+use pintle_retry::next_tick;
 use pintle_watchcache::Freshness;
 use pintle_x509::{Certificate, pem};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Keys with CA bundles.
 const BUNDLES: [&str; 2] = ["client-ca-file", "requestheader-client-ca-file"];
@@ -38,7 +39,7 @@ pub(super) async fn run(server: &Arc<Server>) {
     let mut updated = Instant::now();
 
     loop {
-        sleep(POLL_INTERVAL).await;
+        next_tick(POLL_INTERVAL).await;
 
         // The update reports what is unreadable.
         let mut bundles = Vec::new();

@@ -2,6 +2,7 @@
 
 use pintle_auth::{AuthorizationFile, AuthorizerFactory};
 use pintle_handlers::{ControllerAuthorizer, Server};
+use pintle_retry::next_tick;
 use pintle_telemetry::ConfigReloads;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,7 @@ pub(crate) async fn run(server: Arc<Server>, mut file: AuthorizationFile, factor
     let mut last_error = None;
 
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        next_tick(POLL_INTERVAL).await;
 
         let shared_factory = Arc::clone(&factory);
         let reading = tokio::task::spawn_blocking(move || {

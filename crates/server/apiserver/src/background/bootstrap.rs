@@ -17,7 +17,7 @@ use pintle_config::AuthorizationMode;
 use pintle_handlers::{KeyCheck, Server, StartHook, loopback};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, ServedResources, decode_entry};
-use pintle_retry::{Backoff, Outage};
+use pintle_retry::{Backoff, Outage, next_tick};
 use pintle_watchcache::{Error as CacheError, Freshness};
 use std::sync::Arc;
 use std::time::Duration;
@@ -149,7 +149,7 @@ async fn ensure_after_repair(server: &Arc<Server>, wanted: &BootstrapObject, que
 
 async fn recreate(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
     loop {
-        tokio::time::sleep(RECREATE_INTERVAL).await;
+        next_tick(RECREATE_INTERVAL).await;
 
         for wanted in wanted.iter().filter(|wanted| RECREATED.contains(&wanted.resource.as_str())) {
             // A webhook that is down for one object must not hold up the others.

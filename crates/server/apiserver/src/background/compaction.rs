@@ -14,6 +14,7 @@
 use bytes::Bytes;
 use futures_util::future::join_all;
 use pintle_handlers::Server;
+use pintle_retry::next_tick;
 use pintle_storage::{
     ClusterIndex, Compare, Error, KeyRange, Op, OpResponse, RangeRequest, Relation, Result, Revision,
     Storage, Target, Txn,
@@ -98,7 +99,7 @@ async fn compact_every(
 /// Upstream: cacher.compactor
 async fn poll_compacted(storage: &dyn Storage, compacted: impl Fn(Revision)) {
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        next_tick(POLL_INTERVAL).await;
 
         match storage.range(RangeRequest::new(KeyRange::Key(COMPACT_REV_KEY))).await {
             Ok(response) => {

@@ -3,7 +3,7 @@
 
 use futures_util::future::join_all;
 use pintle_handlers::Server;
-use pintle_retry::{Outage, OutageChange};
+use pintle_retry::{Outage, OutageChange, next_tick};
 use pintle_storage::ClusterIndex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,14 +62,14 @@ async fn mark_times(server: &Server) {
                 server.storage.history.marks(cluster).add(cache.synced_revision());
             }
         }
-        sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
     }
 }
 
 async fn keep_storing_authors(server: &Server, cluster: ClusterIndex) {
     let mut outage = Outage::default();
     loop {
-        sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
         if let Some(OutageChange::Began(error)) = outage.record(&store_authors(server, cluster).await) {
             tracing::info!(%error, "storing the users of writes failed; trying again");
         }

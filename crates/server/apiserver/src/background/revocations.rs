@@ -3,12 +3,11 @@
 
 use pintle_catalog::storage_keys::REVOCATIONS;
 use pintle_handlers::Server;
-use pintle_retry::Outage;
+use pintle_retry::{Outage, next_tick};
 use pintle_storage::{ClusterIndex, Compare, KeyRange, Op, RangeRequest, Result, Revision, Storage, Txn};
 use pintle_tls::ServerTls;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -19,7 +18,7 @@ pub(crate) async fn load(server: &Server, tls: &ServerTls) {
         if outage.begin() {
             tracing::warn!(%error, "reading the stored revocation lists failed; accepting no client until it succeeds");
         }
-        sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
     }
 }
 
@@ -41,7 +40,7 @@ pub(crate) async fn run(server: Arc<Server>, tls: ServerTls) {
                 Err(_) => {}
             }
         }
-        sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
     }
 }
 

@@ -3,7 +3,7 @@
 
 use futures_util::future::join_all;
 use pintle_handlers::{Server, StorageHealth};
-use pintle_retry::{Outage, OutageChange};
+use pintle_retry::{Outage, OutageChange, next_tick};
 use pintle_storage::{ClusterIndex, Error, Storage};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub(super) async fn run(server: Arc<Server>) {
 async fn check_watches(server: &Server) {
     loop {
         server.access.rbac.check_freshness().await;
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
     }
 }
 
@@ -54,7 +54,7 @@ async fn check_reads(server: &Server, cluster: ClusterIndex) {
             None => {}
         }
 
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
     }
 }
 

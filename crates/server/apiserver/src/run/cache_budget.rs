@@ -4,6 +4,7 @@
 //! much as is left: they and the requests each get half of what the stored objects don't need.
 
 use pintle_handlers::Server;
+use pintle_retry::next_tick;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +22,6 @@ pub(super) async fn run(server: Arc<Server>) {
             server.storage.cache.fit_history(budget / HISTORY_SHARE).await;
         }
 
-        tokio::time::sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
     }
 }

@@ -4,10 +4,10 @@
 
 use pintle_encryption::{ConfigError, ConfigFile, ReloadError};
 use pintle_handlers::Server;
-use pintle_retry::Backoff;
+use pintle_retry::{Backoff, next_tick};
 use pintle_telemetry::ConfigReloads;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Interval at which the file is read.
 const READ_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,7 +41,7 @@ pub(super) async fn run(server: &Server) {
     let reloads = ConfigReloads::new("encryption", &server.config.membership.server_id());
     let mut rejected: Option<Rejected> = None;
     loop {
-        sleep(READ_INTERVAL).await;
+        next_tick(READ_INTERVAL).await;
 
         let file = ConfigFile::read(path).await;
         let hash = file.as_ref().ok().map(|file| file.hash().to_owned());

@@ -4,8 +4,8 @@
 use metrics::{Key, Label, gauge};
 use pintle_handlers::Server;
 use pintle_meta::GroupResource;
+use pintle_retry::next_tick;
 use std::time::Duration;
-use tokio::time::sleep;
 
 const METRIC: &str = "pintle_encryption_unmatched_resources";
 
@@ -28,7 +28,7 @@ pub(super) async fn run(server: &Server) {
             }
         }
 
-        sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
     }
 }
 

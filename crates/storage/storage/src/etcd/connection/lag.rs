@@ -1,11 +1,12 @@
 //! Detects members that respond, but no longer apply new entries, for example because their disk hangs. Their watches
 //! would be silent forever.
 
+use pintle_retry::next_tick;
 use std::collections::VecDeque;
 use std::convert::Infallible;
 
 use pintle_wire::etcdserverpb::StatusRequest;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::pool::Pool;
 use super::session::Session;
@@ -21,7 +22,7 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
     let mut applied = 0;
 
     loop {
-        sleep(interval).await;
+        next_tick(interval).await;
         let mut maintenance = session.maintenance.clone();
         let response = timeout(interval, maintenance.status(StatusRequest {})).await;
         if response.is_ok() {

@@ -115,8 +115,9 @@ impl State {
         if matches!(phase, WatchPhase::Open { .. }) {
             tracing::info!(%reason, "etcd cancelled a watch; it has to be reopened");
         }
-        watch.queue.opened(Err(Error::NotApplied(Reason::Unavailable(reason.as_str().into()))));
-        watch.queue.end(Error::LeaderLost);
+        let error = Error::NotApplied(Reason::Unavailable(reason.as_str().into()));
+        watch.queue.opened(Err(error.clone()));
+        watch.queue.end(if error.is_denied() { error } else { Error::LeaderLost });
     }
 
     /// Handles a progress notification. Those for a single watch are reliable in all etcd versions, those for all
