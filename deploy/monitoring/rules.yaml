@@ -402,6 +402,37 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#the-storage-is-full
           description: "{{ $labels.instance }} needs {{ $value | humanizePercentage }} of its disk or its quota."
 
+      - alert: PintleTenantNearlyFull
+        expr: |
+          max by (tenant) (pintle_storage_tenant_size_bytes{job="etcd"})
+          / max by (tenant) (pintle_storage_tenant_limit_bytes{job="etcd"} > 0) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A tenant has little space left.
+          runbook_url: docs/operations/troubleshooting.md#a-tenant-is-limited
+          description: "{{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its limit."
+
+      - alert: PintleTenantAtLimit
+        expr: |
+          sum by (tenant, limit) (rate(pintle_storage_tenant_limited_calls_total{job="etcd"}[5m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A limit rejects or delays the calls of a tenant.
+          runbook_url: docs/operations/troubleshooting.md#a-tenant-is-limited
+          description: "{{ $labels.tenant }} has reached the limit `{{ $labels.limit }}`."
+
+      - alert: PintleTenantClosed
+        expr: |
+          max by (tenant) (pintle_storage_tenant_closed{job="etcd"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The restore or the removal of a tenant has not ended.
+          runbook_url: docs/operations/troubleshooting.md#a-tenant-is-limited
+          description: "{{ $labels.tenant }} has no access to its keys."
+
       - alert: PintleStorageDiskStalled
         expr: pintle_storage_disk_stalled{job="etcd"} == 1
         for: 1m

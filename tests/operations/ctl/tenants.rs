@@ -91,7 +91,7 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     }
 
     shell.ok(&format!("{add}\n{credentials}")).await;
-    let _servers = [shell.start(&blue, "blue.log"), shell.start(&green, "green.log")];
+    let [blue, _green] = [shell.start(&blue, "blue.log"), shell.start(&green, "green.log")];
     shell
         .until("for name in green blue; do $name get --raw /readyz; $name get namespace default; done")
         .await;
@@ -109,6 +109,8 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     shell.until(&format!("{restore} 2>&1 | grep 'enabled (users: 3, roles: 3, tenants: 2)'")).await;
 
     let [remove] = code_blocks(PAGE, "Remove a tenant");
+    remove_by_mistake(&shell, &remove).await;
+    drop(blue);
     shell.run(&remove).await.assert_failure("not confirmed");
     shell.ok(&format!("echo blue | {remove}; green create configmap last")).await;
     assert_eq!(shell.ok("pintle ctl get /blue/ --prefix; pintle ctl user list").await, "green\nroot\n");
@@ -118,6 +120,25 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     shell.run(earlier).await.assert_failure("--from-earlier-tenant");
     shell.until(&format!("{restore} 2>&1 | grep 'blue was added after that moment'")).await;
     shell.run(&format!("{as_blue} get /blue/ --prefix --rev 100")).await.assert_failure("compacted");
+}
+
+/// The tenant's API server keeps running, and never gets access to an empty prefix.
+async fn remove_by_mistake(shell: &Shell, remove: &str) {
+    let response = crate::support::json_output(shell.run("pintle ctl get / -w json").await);
+    shell.ok(&format!("{remove} --yes; ! blue get configmap hello")).await;
+    shell
+        .run("pintle ctl tenant add blue --no-certificate --cert-dir other")
+        .await
+        .assert_failure("still connected");
+
+    shell
+        .until(&format!(
+            "pintle ctl tenant restore blue --to-revision {} --yes",
+            response["header"]["revision"]
+        ))
+        .await;
+    shell.until("blue get configmap hello").await;
+    assert_eq!(shell.ok("pintle ctl tenant list").await.matches("500 MB   prefix").count(), 2);
 }
 
 async fn restore_both(shell: &Shell) {
@@ -168,4 +189,13 @@ async fn open_peer_urls_and_wide_roles_are_reported() {
     let ranges = "\t[/a/, \\0)\n\t[/a/, /a0) (prefix /a/)\n";
     let details = plan.ctl("--user root:secret user get a --detail").await.assert_success();
     assert_eq!(details, format!("User: a\n\nRole a\nKV Read:\n{ranges}KV Write:\n{ranges}"));
+}
+
+#[tokio::test]
+async fn authentication_stays_off_if_nobody_could_be_root() {
+    let directory = Directory::new();
+    let (plan, _member) = start_single(&directory).await;
+    plan.ctl("user add root --no-password").await.assert_success();
+    plan.ctl("auth enable").await.assert_failure("nobody could be root");
+    plan.ctl("put key value").await.assert_success();
 }

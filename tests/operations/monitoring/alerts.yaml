@@ -132,6 +132,10 @@ tests:
       - {series: 'pintle_memory_closed_connections_total{job="etcd", instance="m"}', values: 0+1x30}
       - {series: 'pintle_memory_limit_bytes{job="etcd", instance="m"}', values: 100x30}
       - {series: 'process_resident_memory_bytes{job="etcd", instance="m"}', values: 95x30}
+      - {series: 'pintle_storage_tenant_size_bytes{job="etcd", instance="m", tenant="blue"}', values: 90x30}
+      - {series: 'pintle_storage_tenant_limit_bytes{job="etcd", instance="m", tenant="blue"}', values: 100x30}
+      - {series: 'pintle_storage_tenant_closed{job="etcd", instance="m", tenant="blue"}', values: 1x30}
+      - {series: 'pintle_storage_tenant_limited_calls_total{job="etcd", instance="m", tenant="blue", limit="size"}', values: 0+1x30}
     promql_expr_test:
       # Short faults are no reason to wake anybody, except these.
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -173,6 +177,9 @@ tests:
           - {labels: '{alertname="PintleStorageLeaderUnstable"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskFull"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskNearlyFull"}', value: 1}
+          - {labels: '{alertname="PintleTenantNearlyFull"}', value: 1}
+          - {labels: '{alertname="PintleTenantAtLimit"}', value: 1}
+          - {labels: '{alertname="PintleTenantClosed"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskStalled"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskSlow"}', value: 1}
           - {labels: '{alertname="PintleStorageNetworkSlow"}', value: 1}

@@ -11,6 +11,8 @@ use pintle_tests::member::Plan;
 use pintle_tests::{
     Apiserver, Connection, Directory, Planned, Protocol, WebhookServer, issue, issue_clients, request, revoke,
 };
+use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
+use pintle_wire::pintle::tenants::{ChangeRequest, Tenant, change_request};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -56,6 +58,7 @@ impl Cluster {
 
         let plan = Plan::new(3, "monitoring");
         let members = start_members(&plan, &data).await;
+        add_tenant(&plan).await;
 
         let archiver = format!("127.0.0.1:{}", free_ports(1).unwrap()[0]);
         let metrics = format!("--listen-metrics-urls=http://{archiver}");
@@ -95,6 +98,14 @@ impl Cluster {
             _data: data,
         }
     }
+}
+
+/// Its metrics need no authentication, which the other clients here would lack.
+async fn add_tenant(plan: &Plan) {
+    let channel = tonic::transport::Channel::from_shared(plan.clients[0].clone()).unwrap().connect_lazy();
+    let tenant = Tenant { name: "blue".to_owned(), limit_bytes: 1 << 30, ..Tenant::default() };
+    let request = ChangeRequest { change: Some(change_request::Change::Put(tenant)) };
+    eventually!(TenantsClient::new(channel.clone()).change(request.clone()).await).await;
 }
 
 async fn connect(server: &Apiserver, certificates: &Path) -> Connection {

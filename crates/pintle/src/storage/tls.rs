@@ -54,11 +54,11 @@ impl StorageArgs {
             return Some("--peer-trusted-ca-file is not set");
         };
 
-        let shares_ca = clients.and_then(ServerTls::authorities).is_some_and(|cas| cas.overlaps(&peer_cas));
+        let shares_ca = clients.and_then(ServerTls::authorities).is_some_and(|cas| cas.leads_to(&peer_cas));
         let checks_names =
             !self.peer_cert_allowed_cn.is_empty() || !self.peer_cert_allowed_hostname.is_empty();
         (shares_ca && !checks_names)
-            .then_some("clients and peers have the same CA, and --peer-cert-allowed-cn is not set")
+            .then_some("clients and peers have the same CA, or that of the peers has signed that of the clients, and --peer-cert-allowed-cn is not set")
     }
 
     /// Logs a warning for each `http://` URL, for which TLS flags are ignored.

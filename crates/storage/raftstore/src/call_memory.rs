@@ -1,17 +1,24 @@
 //! Memory of a client's call. Each client has two flows, for small and for large calls: an API server sends
 //! the Leases and health checks of all its users on the connection that also carries a flood of large writes.
 
+use crate::node::Node;
+use crate::node::tenants::Limit;
 use parking_lot::Mutex;
 use pintle_flowcontrol::Flow;
 use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory, Part, RequestMemory};
+use prost::Message;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
+use tonic::Status;
 
 /// Reservation up to which a call is small, in bytes.
 const SMALL_MAX: usize = 64 * 1024;
 /// Copies of a message that a write keeps at once: as received, as a command, in the log, and for the peers.
 const COPIES: usize = 4;
+/// A flow of a user without the role `root` gets no more once it holds this fraction (1/n) of the memory limit. The rule
+/// of the budget alone would leave too little for the large ranges of other tenants.
+const USER_SHARE: usize = 5;
 
 /// What a listener knows of a connection, as an extension of its requests.
 #[derive(Clone, Debug)]
@@ -36,7 +43,9 @@ impl Client {
     /// If the budget is exceeded.
     pub(crate) fn begin_call(&self, head: usize) -> Result<CallMemory, NoMemory> {
         let memory = self.connection.begin_request(head, 0)?;
-        Ok(CallMemory { memory, flows: Arc::clone(&self.flows) })
+        let call = CallMemory { memory, flows: Arc::clone(&self.flows) };
+        call.check_share(&self.flows.small, call.share())?;
+        Ok(call)
     }
 }
 
@@ -45,12 +54,14 @@ impl Client {
 pub(crate) struct ClientFlows {
     pub(crate) small: Arc<Flow>,
     large: Arc<Flow>,
+    /// The user of its certificate, if that lacks the role `root`.
+    restricted: Option<Node>,
 }
 
 impl ClientFlows {
-    fn new(address: IpAddr) -> ClientFlows {
-        let flow = |name| Arc::new(Flow::new(name, "", &address.to_string(), false, 0));
-        ClientFlows { small: flow("small calls"), large: flow("large calls") }
+    fn new(client: &str, restricted: Option<Node>) -> ClientFlows {
+        let flow = |name| Arc::new(Flow::new(name, "", client, false, 0));
+        ClientFlows { small: flow("small calls"), large: flow("large calls"), restricted }
     }
 }
 
@@ -61,17 +72,23 @@ pub(crate) struct FlowsByName(Mutex<HashMap<String, Weak<ClientFlows>>>);
 
 impl FlowsByName {
     /// The flows for a new connection. One without a certificate has its own.
-    pub(crate) fn join(&self, certificate_name: &str, address: IpAddr) -> Arc<ClientFlows> {
+    pub(crate) fn join(&self, node: &Node, certificate_name: &Arc<str>, address: IpAddr) -> Arc<ClientFlows> {
+        let rights = node.rights();
+        if certificate_name.is_empty() || !rights.is_enabled() {
+            return Arc::new(ClientFlows::new(&address.to_string(), None));
+        }
+
+        let is_restricted = matches!(rights.restrictions(certificate_name), Ok(Some(_)));
         let mut by_name = self.0.lock();
-        if let Some(flows) = by_name.get(certificate_name).and_then(Weak::upgrade) {
+        let known = by_name.get(&**certificate_name).and_then(Weak::upgrade);
+        if let Some(flows) = known.filter(|flows| flows.restricted.is_some() == is_restricted) {
             return flows;
         }
 
-        let flows = Arc::new(ClientFlows::new(address));
-        if !certificate_name.is_empty() {
-            by_name.retain(|_, flows| flows.strong_count() > 0);
-            by_name.insert(certificate_name.to_owned(), Arc::downgrade(&flows));
-        }
+        let restricted = is_restricted.then(|| node.for_user(Arc::clone(certificate_name)));
+        let flows = Arc::new(ClientFlows::new(certificate_name, restricted));
+        by_name.retain(|_, flows| flows.strong_count() > 0);
+        by_name.insert(certificate_name.to_string(), Arc::downgrade(&flows));
         flows
     }
 }
@@ -101,7 +118,71 @@ impl CallMemory {
             return Ok(());
         }
 
-        let flow = if bytes <= SMALL_MAX { &self.flows.small } else { &self.flows.large };
+        self.admit(part, bytes, self.share())
+    }
+
+    fn admit(&self, part: Part, bytes: usize, share: usize) -> Result<(), NoMemory> {
+        let flow = if CallMemory::is_large(bytes) { &self.flows.large } else { &self.flows.small };
+        self.check_share(flow, share)?;
         self.memory.admit(flow, part, bytes)
     }
+
+    fn check_share(&self, flow: &Flow, share: usize) -> Result<(), NoMemory> {
+        match &self.flows.restricted {
+            Some(user) if flow.memory.held() > share => {
+                user.note_limit(Limit::Memory);
+                Err(NoMemory)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn share(&self) -> usize {
+        self.memory.budget().nominal_limit() / USER_SHARE
+    }
+
+    /// Whether the client should give up large buffers that it does not need.
+    pub(crate) fn is_tight(&self) -> bool {
+        let holds_much = self.flows.restricted.is_some() && self.flows.large.memory.held() > self.share() / 2;
+        holds_much || self.memory.budget().is_tight()
+    }
+
+    /// Raises a part of a call that may have had an effect.
+    ///
+    /// # Errors
+    /// At the share of a user, and otherwise only as a last resort. The status tells the client that the outcome is unknown.
+    pub(crate) fn grow(&self, part: Part, bytes: usize) -> Result<(), Status> {
+        if bytes <= self.memory.reserved(part) {
+            return Ok(());
+        }
+        if self.flows.restricted.is_none() {
+            return self.memory.grow(part, bytes).map_err(no_memory_for_response);
+        }
+        // New calls are rejected earlier, so that a flood of them does not end the stream that carries them.
+        self.admit(part, bytes, self.share() / 2 * 3).map_err(no_memory_for_response)
+    }
+
+    /// Charges the response to a write, which may wait for a client that does not read.
+    ///
+    /// # Errors
+    /// As [`grow`](Self::grow).
+    pub(crate) fn hold<T: Message>(call: Option<&CallMemory>, response: T) -> Result<T, Status> {
+        let Some(call) = call else { return Ok(response) };
+        let bytes = response.encoded_len();
+        if CallMemory::is_large(bytes) {
+            call.grow(Part::Response, bytes)?;
+        } else {
+            call.memory.set(Part::Response, bytes);
+        }
+        Ok(response)
+    }
+
+    pub(crate) fn is_large(bytes: usize) -> bool {
+        bytes > SMALL_MAX
+    }
+}
+
+/// After this status, clients resume a watch, and don't repeat a write.
+pub(crate) fn no_memory_for_response(_: NoMemory) -> Status {
+    Status::unavailable("pintle: the member has no memory to go on with this call")
 }

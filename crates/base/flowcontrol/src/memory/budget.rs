@@ -100,6 +100,14 @@ impl MemoryBudget {
         self.capacity.load(Relaxed)
     }
 
+    /// The memory limit of the process in bytes, but at least 256 MiB. Unlike the capacity, it does not change with the load.
+    pub fn nominal_limit(&self) -> usize {
+        match self.margin() {
+            0 => usize::MAX,
+            margin => margin * super::monitor::MARGIN_SHARE,
+        }
+    }
+
     /// Bytes in use. They may exceed the capacity.
     pub fn used(&self) -> usize {
         self.used.load(Relaxed)

@@ -167,16 +167,16 @@ impl RequestMemory {
         self.try_reserve(Part::Values, bytes)
     }
 
-    /// Raises the reservation of a response that has begun. That goes before new requests of its flow.
+    /// Raises a part of a request whose response may have begun. That goes before new requests of its flow.
     ///
     /// # Errors
     /// Only as a last resort, if the budget is exceeded. The response has to be aborted.
-    pub fn grow_response(&self, bytes: usize) -> Result<(), NoMemory> {
+    pub fn grow(&self, part: Part, bytes: usize) -> Result<(), NoMemory> {
         if self.connection.budget.is_exceeded_with(bytes) {
-            return self.try_reserve(Part::Response, bytes);
+            return self.try_reserve(part, bytes);
         }
 
-        self.set(Part::Response, bytes);
+        self.set(part, bytes);
         Ok(())
     }
 
@@ -240,7 +240,8 @@ impl RequestMemory {
         Bytes::from_owner(UnsentPiece { data, request: Arc::clone(self), charged, generation })
     }
 
-    pub(super) fn budget(&self) -> &MemoryBudget {
+    /// The budget that it counts against.
+    pub fn budget(&self) -> &MemoryBudget {
         &self.connection.budget
     }
 

@@ -180,7 +180,7 @@ fn responses_grow_until_the_budget_is_exceeded() {
     let budget = budget();
     let lists = flood(&budget, &flow("heavy"));
 
-    let grown = lists.iter().filter(|list| list.request.grow_response(3 * MIB).is_ok()).count();
+    let grown = lists.iter().filter(|list| list.request.grow(Part::Response, 3 * MIB).is_ok()).count();
 
     assert!((50..100).contains(&grown), "{grown}");
     assert!(budget.used() <= CAPACITY + MARGIN / 2);

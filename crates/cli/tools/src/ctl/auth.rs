@@ -12,6 +12,7 @@ use pintle_storage::KeyRange;
 use pintle_wire::authpb::permission::Type;
 use pintle_wire::authpb::{Permission, UserAddOptions};
 use pintle_wire::etcdserverpb::{self as pb, ResponseHeader};
+use pintle_wire::pintle::tenants::{GetRequest, GetResponse};
 use serde::{Serialize, Serializer};
 
 /// Calls a method of the Auth service with the timeout of the connection. Returns early if it fails.
@@ -26,6 +27,7 @@ pub(super) async fn auth(cluster: &Cluster, command: AuthCommand, format: Format
     let mut connection = connect(cluster, format).await?;
     match command {
         AuthCommand::Enable => {
+            check_root_can_log_in(&mut connection).await?;
             enable(&mut connection).await?;
             outln!("Authentication Enabled");
         }
@@ -46,6 +48,29 @@ pub(super) async fn auth(cluster: &Cluster, command: AuthCommand, format: Format
 async fn connect(cluster: &Cluster, format: Format) -> Result<Connection, Failure> {
     format.check_not_table()?;
     cluster.connect_any().await
+}
+
+/// Only root can disable authentication again. etcd and members before 0.4.0 don't tell enough for this check.
+async fn check_root_can_log_in(connection: &mut Connection) -> Result<(), Failure> {
+    let ask = async |member: &mut Connection| match member.tenants.get(GetRequest {}).await {
+        Err(status) if status.code() == tonic::Code::Unimplemented => {
+            Ok(tonic::Response::new(GetResponse::default()))
+        }
+        other => other,
+    };
+    let member = connection.call(ask).await?;
+
+    let users = member.state.unwrap_or_default().users;
+    let mut roots =
+        users.iter().filter(|user| user.name == ROOT || user.roles.iter().any(|role| role == ROOT));
+    let has_root = users.iter().any(|user| user.name == ROOT);
+    if has_root && member.has_certificate_users == Some(false) && roots.all(|user| user.password.is_empty()) {
+        return Err(Failure::with_help(
+            "nobody could be root afterwards: it has no password, and the member takes no users from certificates",
+            "start the members with TLS and --client-cert-auth, or delete the user root and add it with a password",
+        ));
+    }
+    Ok(())
 }
 
 /// Like etcdctl, it gives the user `root` its role if that is missing.

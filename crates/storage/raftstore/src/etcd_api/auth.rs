@@ -66,7 +66,7 @@ impl Auth for Service {
             user.password = node.hash_password(request.password, self.options.bcrypt_cost).await?;
         }
 
-        node.change_rights(Change::AddUser(user)).await?;
+        node.add_user(user).await?;
         Ok(Response::new(pb::AuthUserAddResponse { header: self.header() }))
     }
 
@@ -179,21 +179,26 @@ impl Tenants for Service {
         let state = self.read_as_root(request).await?.state().clone();
         let usage = state.tenants.iter().map(|tenant| self.node.tenant_usage(tenant)).collect();
         let open_peer_urls = self.options.open_peer_urls.unwrap_or_default().to_owned();
-        Ok(Response::new(GetResponse { state: Some(state), usage, open_peer_urls }))
+        Ok(Response::new(GetResponse {
+            state: Some(state),
+            usage,
+            open_peer_urls,
+            has_certificate_users: Some(self.options.has_certificate_users),
+            guards_tenants: true,
+        }))
     }
 
     async fn change(&self, request: Request<ChangeRequest>) -> Reply<ChangeResponse> {
         let (node, request) = self.admit(request, Needs::Root).await?;
-        let change = match request.change.ok_or_else(|| Status::invalid_argument("the change is missing"))? {
+        match request.change.ok_or_else(|| Status::invalid_argument("the change is missing"))? {
             change_request::Change::Put(tenant) if self.options.peer_names.contains(&tenant.name) => {
                 return Err(Status::invalid_argument(
                     "the name is in --peer-cert-allowed-cn; choose another name",
                 ));
             }
-            change_request::Change::Put(tenant) => Change::PutTenant(tenant),
-            change_request::Change::Delete(name) => Change::DeleteTenant(name),
-        };
-        node.change_rights(change).await?;
+            change_request::Change::Put(tenant) => node.put_tenant(tenant).await?,
+            change_request::Change::Delete(name) => node.change_rights(Change::DeleteTenant(name)).await?,
+        }
         Ok(Response::new(ChangeResponse {}))
     }
 }

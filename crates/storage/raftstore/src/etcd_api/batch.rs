@@ -11,7 +11,6 @@ use crate::request_span::request_span;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
 use http::HeaderMap;
-use pintle_flowcontrol::memory::Part;
 use pintle_storage::{Urgency, with_urgency};
 use pintle_wire::GrpcMethod;
 use pintle_wire::pintle::batch::batch_server::Batch;
@@ -179,12 +178,7 @@ impl CallStream {
         match request {
             call_request::Request::Txn(request) => {
                 self.service.check_admission(self.wants_leader)?;
-                let response = node.txn(request).await?;
-
-                // It may wait for a client that does not read. A write can no longer be rejected.
-                if let Some(call) = memory {
-                    call.memory.set(Part::Response, response.encoded_len());
-                }
+                let response = CallMemory::hold(memory.as_ref(), node.txn(request).await?)?;
                 Ok(call_response::Response::Txn(response))
             }
             call_request::Request::Range(request) => {

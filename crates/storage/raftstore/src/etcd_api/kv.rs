@@ -3,6 +3,7 @@
 use super::Service;
 use super::interceptor::{Needs, wants_leader};
 use crate::call_memory::CallMemory;
+use crate::node::tenants::Limit;
 use crate::node::{Node, NodeError};
 use futures_util::stream::{BoxStream, StreamExt};
 use pintle_flowcontrol::memory::Part;
@@ -16,8 +17,10 @@ use pintle_wire::pintle::scan::{ScanRequest, ScanResponse};
 use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
 
-/// Copies of a chunk that a stream keeps at once: as read, and encoded.
-const CHUNK_COPIES: usize = 2;
+/// Copies of a range or a chunk that a call keeps at once: as read, and encoded.
+const COPIES: usize = 2;
+/// A range of a user without the role `root` may have this fraction (1/n) of the memory limit.
+const RANGE_SHARE: usize = 6;
 
 #[async_trait]
 impl Kv for Service {
@@ -49,21 +52,24 @@ impl Kv for Service {
     }
 
     async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
+        let memory = request.extensions().get::<CallMemory>().cloned();
         let (node, request) = self.admit(request, Needs::Permissions).await?;
-        Ok(Response::new(node.put(request).await?))
+        CallMemory::hold(memory.as_ref(), node.put(request).await?).map(Response::new)
     }
 
     async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Result<Response<DeleteRangeResponse>, Status> {
+        let memory = request.extensions().get::<CallMemory>().cloned();
         let (node, request) = self.admit(request, Needs::Permissions).await?;
-        Ok(Response::new(node.delete_range(request).await?))
+        CallMemory::hold(memory.as_ref(), node.delete_range(request).await?).map(Response::new)
     }
 
     async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
+        let memory = request.extensions().get::<CallMemory>().cloned();
         let (node, request) = self.admit(request, Needs::Permissions).await?;
-        Ok(Response::new(node.txn(request).await?))
+        CallMemory::hold(memory.as_ref(), node.txn(request).await?).map(Response::new)
     }
 
     async fn compact(
@@ -85,9 +91,18 @@ impl Service {
         memory: Option<&CallMemory>,
     ) -> Result<RangeResponse, Status> {
         self.check_read(request, wants_leader)?;
+        if let Some(memory) = memory
+            && !request.range_end.is_empty()
+        {
+            let bytes = Box::pin(node.range_bytes(request)).await?;
+            if bytes > memory.memory.budget().nominal_limit() / RANGE_SHARE {
+                return Err(node.reject_at(Limit::Range).into());
+            }
+            memory.reserve(Part::Response, COPIES * bytes).map_err(NodeError::from)?;
+        }
         let response = node.range(request).await?;
 
-        // Only now is its size known. A read has no effect, so it can still be rejected.
+        // Only now is its exact size known. A read has no effect, so it can still be rejected.
         if let Some(memory) = memory {
             memory.reserve(Part::Response, response.encoded_len()).map_err(NodeError::from)?;
         }
@@ -107,7 +122,7 @@ impl Service {
 /// Message with a chunk. A stream reserves memory for its largest chunk, and ends with an error if there is none.
 fn charged_chunk(chunk: RangeResponse, memory: Option<&CallMemory>) -> Result<RangeStreamResponse, Status> {
     if let Some(memory) = memory {
-        memory.reserve(Part::Response, CHUNK_COPIES * chunk.encoded_len()).map_err(NodeError::from)?;
+        memory.reserve(Part::Response, COPIES * chunk.encoded_len()).map_err(NodeError::from)?;
     }
     Ok(RangeStreamResponse { range_response: Some(chunk) })
 }

@@ -29,8 +29,10 @@ fn code(error: &NodeError) -> Code {
         | NodeError::NewMembersForbidden(_)
         | NodeError::TooManyLearners
         | NodeError::NotServing
+        | NodeError::RemovedTenantInUse
         | NodeError::AlarmNotForClients
         | NodeError::BadLeaderTransferee => Code::FailedPrecondition,
+        NodeError::AtLimit { error, .. } => code(error),
         NodeError::Damaged(_) => Code::DataLoss,
         NodeError::Auth(error) => auth_code(*error),
     }

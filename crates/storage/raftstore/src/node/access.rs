@@ -5,7 +5,7 @@
 
 use super::propose::AppliedCommand;
 use super::{Node, Result};
-use crate::state_machine::auth::{self, AuthError, Permissions, Rights};
+use crate::state_machine::auth::{AuthError, Permissions, Rights};
 use crate::state_machine::{State, operations};
 use pintle_storage::{Error, Revision};
 use pintle_wire::etcdserverpb::TxnRequest;
@@ -46,7 +46,12 @@ impl Node {
     /// Checks the client's user against the state that this member has applied.
     pub(crate) fn check(&self, check: impl FnOnce(&State, &str) -> Verdict) -> Result<()> {
         let Some(user) = &self.user else { return Ok(()) };
-        Ok(self.store().with_state(|state| check(state, user))?)
+        let verdict = self.store().with_state(|state| {
+            let is_closed =
+                self.account.as_ref().is_some_and(|account| state.has_key(account.closed_key.clone()));
+            if is_closed { Err(AuthError::PermissionDenied) } else { check(state, user) }
+        });
+        Ok(verdict?)
     }
 
     /// Like [`check`](Self::check), but denies a request only by the current rights. A follower may not have applied
@@ -99,15 +104,6 @@ impl Node {
         }
     }
 
-    /// Returns the stored bytes that a transaction of a client without the role `root` reads, unless they are too many.
-    /// The error tells something about those keys, so the permissions must be checked first.
-    pub(super) fn stored_bytes_read(&self, txn: &TxnRequest) -> Result<usize> {
-        if self.account.is_none() {
-            return Ok(0);
-        }
-        self.store().with_state(|state| auth::bytes_read(state, txn)).ok_or(Error::TooLarge.into())
-    }
-
     /// Calls `read` if the client is a tenant.
     pub(super) fn with_tenant<T>(&self, read: impl FnOnce(&Tenant) -> T) -> Option<T> {
         self.account.as_ref()?;
@@ -119,25 +115,42 @@ impl Node {
     /// Proposes a command of the client. Its permissions are checked when it is applied. They are also checked here,
     /// so that a client without any can't fill the log.
     pub(super) async fn propose(&self, command: Command) -> Result<AppliedCommand> {
-        self.authorize(|state, user| state.check_command(user, &command)).await?;
+        let mut user = self.user.as_deref();
+        if let Command::LeaseGrant(grant) = &command
+            && self.with_tenant(|_| ()).is_some()
+        {
+            self.authorize(|state, user| {
+                state.check(user, |held| held.owns_lease_id(&state.rights, grant.id))
+            })
+            .await?;
+            // In the tenant's name, it would fall under the fixed limit of the state machine. It gives access to no key.
+            user = None;
+        } else {
+            self.authorize(|state, user| state.check_command(user, &command)).await?;
+        }
 
         let mut turn = WriteTurn { node: self, permit: None };
         if let Some(account) = &self.account {
             let bytes = command.encoded_len();
-            let bytes_read = if let Command::Txn(txn) = &command { self.stored_bytes_read(txn)? } else { 0 };
+            let mut bytes_read = 0;
+            if let Command::Txn(txn) = &command {
+                bytes_read = self.stored_bytes_read(txn)?;
+                self.wait_for_history(txn).await?;
+            }
             let permit = self.take_turn(bytes + bytes_read).await?;
 
-            if let Command::Txn(txn) = &command
-                && self.store().with_state(|state| auth::exceeds_limit(state, txn, &mut 0))
-            {
-                account.rejected_calls.fetch_add(1, Ordering::Relaxed);
-                return Err(Error::NoSpace.into());
+            // The tenant may have been closed during the wait, and other writes may have filled it.
+            self.check(|_, _| Ok(()))?;
+            match &command {
+                Command::Txn(txn) => _ = self.check_size(txn)?,
+                Command::LeaseGrant(grant) => self.check_lease_count(grant.ttl)?,
+                _ => {}
             }
             account.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             turn.permit = permit;
         }
 
-        let applied = self.inner.propose(command, self.user.as_deref()).await;
+        let applied = self.inner.propose(command, user).await;
         drop(turn.permit.take());
         applied
     }

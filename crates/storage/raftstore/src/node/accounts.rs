@@ -3,9 +3,11 @@
 //! All writes wait in one queue, so a user with ten thousand calls in it would make everybody wait for them. Here each
 //! user gets only a few places in that queue. Its further calls wait in its own account, where they delay nobody else.
 
+use super::tenants::{Limit, UnknownClients, WriteAccount, closed_key};
 use super::{Node, Result};
 use crate::state_machine::auth::Rights;
 use crate::watch::CLIENT_READS_MAX;
+use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::tenants::{Tenant, Usage};
@@ -30,7 +32,10 @@ const WAIT_MAX: Duration = Duration::from_secs(4);
 
 /// The accounts of all users who have called this member.
 #[derive(Debug, Default)]
-pub(super) struct Accounts(Mutex<HashMap<String, Arc<Account>>>);
+pub(super) struct Accounts {
+    by_user: Mutex<HashMap<String, Arc<Account>>>,
+    pub(super) unknown_clients: UnknownClients,
+}
 
 /// The running work of one user on this member, and its counters.
 #[derive(Debug)]
@@ -45,18 +50,25 @@ pub(super) struct Account {
     calls: AtomicU64,
     pub(super) written_bytes: AtomicU64,
     pub(super) rejected_calls: AtomicU64,
+    /// The calls that each limit has rejected or delayed.
+    pub(super) limited_calls: [AtomicU64; Limit::ALL.len()],
+    pub(super) writes: WriteAccount,
+    pub(super) closed_key: Bytes,
 }
 
 impl Accounts {
     /// The account of a user. `None` if the user may do everything. Anonymous clients and unknown users share one.
-    pub(super) fn open(&self, rights: &Rights, user: &str) -> Option<Arc<Account>> {
+    pub(super) fn open(&self, rights: &Rights, user: &Arc<str>) -> Option<Arc<Account>> {
         let user = match rights.restrictions(user) {
             Ok(None) => return None,
-            Ok(Some(_)) => user,
-            Err(_) => "",
+            Ok(Some(_)) => &**user,
+            Err(_) => {
+                self.unknown_clients.add(user);
+                ""
+            }
         };
 
-        let mut accounts = self.0.lock();
+        let mut accounts = self.by_user.lock();
         if let Some(account) = accounts.get(user) {
             return Some(Arc::clone(account));
         }
@@ -72,6 +84,9 @@ impl Accounts {
             calls: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
             rejected_calls: AtomicU64::new(0),
+            limited_calls: Default::default(),
+            writes: WriteAccount::default(),
+            closed_key: closed_key(user),
         });
         accounts.insert(user.to_owned(), Arc::clone(&account));
         Some(account)
@@ -85,27 +100,29 @@ impl Node {
         account.calls.fetch_add(1, Ordering::Relaxed);
 
         let weight = u32::try_from(1 + bytes / CALL_BYTES).unwrap_or(u32::MAX).min(CALLS_MAX);
-        let turn = acquire(&account.running_calls, weight).await;
-        account.rejected_calls.fetch_add(u64::from(turn.is_err()), Ordering::Relaxed);
-        turn.map(Some)
+        self.wait_in(&account.running_calls, weight).await
+    }
+
+    async fn wait_in(&self, turns: &Arc<Semaphore>, weight: u32) -> Result<Option<OwnedSemaphorePermit>> {
+        acquire(turns, weight).await.map(Some).map_err(|_| self.reject_at(Limit::Calls))
     }
 
     /// Waits until no other read of the client runs on a blocking thread. The read must hold the result.
     pub(super) async fn take_long_read_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
-        acquire(&account.long_reads, 1).await.map(Some)
+        self.wait_in(&account.long_reads, 1).await
     }
 
     /// Waits until the client may begin a scan, which must hold the result until its stream ends.
     pub(super) async fn take_scan_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
-        acquire(&account.scans, 1).await.map(Some)
+        self.wait_in(&account.scans, 1).await
     }
 
     /// A status call waits behind no other kind of call, because clients take a slow response for a frozen member.
     pub(crate) async fn take_status_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
-        acquire(&account.status_calls, 1).await.map(Some)
+        self.wait_in(&account.status_calls, 1).await
     }
 
     /// What limits the reads from disk for all watches of the client.
@@ -118,7 +135,15 @@ impl Node {
         let weight = u32::try_from(1 + key_bytes / WATCH_BYTES).unwrap_or(u32::MAX);
         let permit =
             self.account.as_ref().map(|account| Arc::clone(&account.watches).try_acquire_many_owned(weight));
-        permit.transpose().map_err(|_| Error::NotApplied(Reason::TooManyRequests).into())
+        permit.transpose().map_err(|_| self.reject_at(Limit::Watches))
+    }
+
+    /// The calls of a tenant that a limit has rejected or delayed on this member.
+    pub(super) fn limited_calls(&self, tenant: &Tenant, limit: Limit) -> u64 {
+        let accounts = self.inner.accounts.by_user.lock();
+        accounts
+            .get(&tenant.name)
+            .map_or(0, |account| account.limited_calls[limit as usize].load(Ordering::Relaxed))
     }
 
     /// The size of a tenant, and its load on this member.
@@ -127,7 +152,7 @@ impl Node {
         let mut usage =
             Usage { current_bytes: size.current, history_bytes: size.history, ..Usage::default() };
 
-        if let Some(account) = self.inner.accounts.0.lock().get(&tenant.name) {
+        if let Some(account) = self.inner.accounts.by_user.lock().get(&tenant.name) {
             usage.calls = account.calls.load(Ordering::Relaxed);
             usage.written_bytes = account.written_bytes.load(Ordering::Relaxed);
             usage.rejected_calls = account.rejected_calls.load(Ordering::Relaxed);

@@ -5,6 +5,7 @@
 
 use super::Part;
 use super::recovery::Refusal;
+use super::tenants::Limit;
 use crate::key_index::Damaged;
 use crate::log::EntryId;
 use crate::raft::ConsensusError;
@@ -78,6 +79,20 @@ pub enum NodeError {
     /// The client lacks a permission, or a change of users and roles is invalid.
     #[error("{}", auth::error_text(*.0))]
     Auth(AuthError),
+    /// A limit of the client has rejected the request, which had no effect.
+    #[error("{error}: {}", limit.explanation())]
+    AtLimit {
+        /// The error that clients know.
+        error: Box<NodeError>,
+        /// The limit.
+        limit: Limit,
+    },
+    /// A new tenant would show an empty cluster to the clients of a removed one.
+    #[error(
+        "pintle: clients of the removed tenant with this name are still connected, and would see an empty cluster; \
+         bring it back with `pintle ctl tenant restore`, or stop them and revoke their certificate"
+    )]
+    RemovedTenantInUse,
     /// Data on this member's disk is damaged. The member restarts to repair it.
     #[error(transparent)]
     Damaged(#[from] Damaged),

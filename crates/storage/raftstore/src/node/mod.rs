@@ -43,6 +43,7 @@ mod scrub;
 mod spans;
 mod start;
 mod telemetry;
+pub mod tenants;
 mod ticks;
 mod versions;
 

@@ -2,6 +2,7 @@
 //! is retried until the timeout; one that may have is never sent twice.
 
 use super::check::check_forwarded;
+use super::tenants::STATE_PREFIX;
 use super::{Inner, NodeError, Result, spans};
 use crate::raft::{ConsensusError, Lag, Leadership, PeerError, Rejection};
 use crate::state_machine::auth::{AuthError, Rights};
@@ -312,7 +313,7 @@ impl Inner {
 /// Whether an encoded command can grow the data: as in etcd, if it grants a lease or has a put in any branch.
 fn grows_data(command: &Bytes) -> bool {
     match Command::decode(command.clone()).map(|command| command.command) {
-        Ok(Some(command::Command::Txn(txn))) => has_put(&txn),
+        Ok(Some(command::Command::Txn(txn))) => puts_data(&txn),
         Ok(Some(command::Command::LeaseGrant(_))) => true,
         Ok(Some(
             command::Command::Compact(_)
@@ -326,10 +327,10 @@ fn grows_data(command: &Bytes) -> bool {
     }
 }
 
-fn has_put(txn: &TxnRequest) -> bool {
+fn puts_data(txn: &TxnRequest) -> bool {
     txn.success.iter().chain(&txn.failure).any(|operation| match &operation.request {
-        Some(Request::RequestPut(_)) => true,
-        Some(Request::RequestTxn(nested)) => has_put(nested),
+        Some(Request::RequestPut(put)) => !put.key.starts_with(STATE_PREFIX.as_bytes()),
+        Some(Request::RequestTxn(nested)) => puts_data(nested),
         Some(Request::RequestRange(_) | Request::RequestDeleteRange(_)) | None => false,
     })
 }

@@ -1,6 +1,7 @@
 //! Metrics of a member. They have etcd's names where etcd has the same metric, so that dashboards and alerts continue
 //! to work. Current values are read when metrics are collected; only events are counted as they happen.
 
+use super::tenants::{Limit, closed_key};
 use super::{Inner, Node, Part};
 use crate::histograms::{GRPC_CALL, LOG_SYNC, ROUND_TRIP, STATE_WRITE};
 use futures_util::future::join_all;
@@ -35,6 +36,8 @@ pub const METRIC_LABELS: &[(&str, &[&str])] = &[
     ("pintle_storage_tenant_calls_total", &["tenant"]),
     ("pintle_storage_tenant_written_bytes_total", &["tenant"]),
     ("pintle_storage_tenant_rejected_calls_total", &["tenant"]),
+    ("pintle_storage_tenant_limited_calls_total", &["limit", "tenant"]),
+    ("pintle_storage_tenant_closed", &["tenant"]),
 ];
 
 /// Describes all metrics. Call it once per process.
@@ -182,6 +185,14 @@ pub fn describe() {
         "pintle_storage_tenant_rejected_calls_total",
         "Calls that were rejected at a tenant's limits."
     );
+    describe_counter!(
+        "pintle_storage_tenant_limited_calls_total",
+        "Calls of a tenant that each limit has rejected or delayed."
+    );
+    describe_gauge!(
+        "pintle_storage_tenant_closed",
+        "Whether a tenant has no access because of a restore or a removal."
+    );
 }
 
 /// Counted events of a member.
@@ -294,6 +305,14 @@ impl Node {
             counter!("pintle_storage_tenant_calls_total", &labels).absolute(usage.calls);
             counter!("pintle_storage_tenant_written_bytes_total", &labels).absolute(usage.written_bytes);
             counter!("pintle_storage_tenant_rejected_calls_total", &labels).absolute(usage.rejected_calls);
+
+            let is_closed = self.store().with_state(|state| state.has_key(closed_key(&tenant.name)));
+            gauge!("pintle_storage_tenant_closed", &labels).set(u8::from(is_closed));
+            for limit in Limit::ALL {
+                let labels = [("limit", limit.name().to_owned()), ("tenant", tenant.name.clone())];
+                counter!("pintle_storage_tenant_limited_calls_total", &labels)
+                    .absolute(self.limited_calls(tenant, limit));
+            }
         }
     }
 }

@@ -25,8 +25,6 @@ impl Inner {
 
     /// Time of the next multiple of `period`.
     pub(super) fn next_multiple(&self, period: Duration) -> Instant {
-        let now = Instant::now();
-        let passed = (now - self.started).as_nanos().checked_rem(period.as_nanos()).unwrap_or_default();
-        now + period - Duration::from_nanos(u64::try_from(passed).unwrap_or_default())
+        pintle_retry::multiple_after(self.started, Instant::now(), period)
     }
 }

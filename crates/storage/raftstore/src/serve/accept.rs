@@ -63,8 +63,7 @@ impl Connection {
 
         if let Some(ListenerMemory { budget, flows, node }) = memory {
             let open = budget.connect()?;
-            let user = if node.rights().is_enabled() { &*connection.certificate_name } else { "" };
-            let flows = flows.join(user, address);
+            let flows = flows.join(node, &connection.certificate_name, address);
             connection.client = Some(Client { connection: Arc::clone(open.memory()), flows });
             connection.closing = Some(async move { open.memory().closing().await }.boxed().fuse());
         }

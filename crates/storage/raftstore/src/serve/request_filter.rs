@@ -114,7 +114,7 @@ impl Service<Request<Body>> for RequestFilter {
 
         async move {
             let response = response.await?;
-            Ok(response.map(|body| memory::charged(body, memory)))
+            Ok(response.map(|body| memory.reply(body)))
         }
         .boxed()
     }

@@ -44,6 +44,8 @@ pub(super) struct Cursor {
     pub(super) position: u64,
     /// What is left to read, if the watch has been behind.
     pub(super) backlog: Option<Arc<Backlog>>,
+    /// A revision with more bytes of events ends the watch as if it were compacted, so that its client lists again.
+    pub(super) revision_bytes_max: usize,
 }
 
 /// Result of one read.
@@ -235,6 +237,7 @@ impl Cursor {
         };
 
         let start = collected.events.len();
+        let mut bytes = 0;
         for (position, change) in changes.iter().enumerate() {
             if !self.request.wants(&change.record) {
                 continue;
@@ -246,10 +249,15 @@ impl Cursor {
                     return Ok(Err(OutOfReach));
                 }
             };
-            collected.events.push(Event { changes: Arc::clone(&changes), position, prev });
+            let event = Event { changes: Arc::clone(&changes), position, prev };
+            bytes += event.size();
+            if bytes > self.revision_bytes_max {
+                return Err(WatchError::Compacted { revision: event.revision() + 1 });
+            }
+            collected.events.push(event);
         }
 
-        collected.bytes += collected.events[start..].iter().map(Event::size).sum::<usize>();
+        collected.bytes += bytes;
         Ok(Ok(()))
     }
 

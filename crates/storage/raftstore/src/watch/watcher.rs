@@ -43,8 +43,20 @@ impl Watcher {
         let phase = if position <= source.watcher_groups().published() { Phase::New } else { Phase::Synced };
 
         let subscription = Arc::new(Subscription { source, group });
-        let cursor = Cursor { subscription, request: Arc::new(request), position, backlog: None };
+        let cursor = Cursor {
+            subscription,
+            request: Arc::new(request),
+            position,
+            backlog: None,
+            revision_bytes_max: usize::MAX,
+        };
         Watcher { cursor, notifier, phase, client_reads: None }
+    }
+
+    /// Ends the watch at a revision with more bytes of events than this. A revision is never split, and the deletion of a
+    /// prefix can have all its values.
+    pub(crate) fn limit_revisions(&mut self, bytes: usize) {
+        self.cursor.revision_bytes_max = bytes;
     }
 
     /// Waits for the next events and returns about `max_bytes` of them; a single larger revision is returned whole.

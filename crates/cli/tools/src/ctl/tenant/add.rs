@@ -1,17 +1,17 @@
 //! `tenant add`. All checks come before the first change.
 
-use super::{Access, access, change, connect, find, get, grant_prefix, page};
+use super::{Access, access, change, connect, find, get, grant_access, page, read_rights, status, value_of};
 use crate::ctl::args::ConnectionArgs;
-use crate::ctl::auth::call;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
-use crate::ctl::print::outln;
+use crate::ctl::print::{bytes, outln};
 use pintle_command::clock;
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::{self, Authority, CertificateSpec};
+use pintle_command::terminal::printable;
 use pintle_meta::quantity::Quantity;
+use pintle_raftstore::node::tenants::closed_key;
 use pintle_raftstore::state_machine::auth::{ROOT, Rights};
-use pintle_wire::authpb::UserAddOptions;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::Tenant;
 use pintle_wire::pintle::tenants::change_request::Change;
@@ -56,24 +56,38 @@ fn size(text: &str) -> Result<u64, &'static str> {
 pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArgs) -> Result<(), Failure> {
     let name = &args.name;
     let (mut connection, rights) = connect(cluster).await?;
+    check_state(&mut connection, &rights, name).await?;
     check_rights(&rights, name)?;
     let members = connection.member_list(WithoutQuorum::Fail).await?.members;
     check_certificate_names(cluster, flags, &members, name).await?;
+
+    // Such a tenant only gets a limit, and perhaps a new certificate.
+    let has_access = rights.users_with_access(name).any(|user| user == name);
     if !args.allow_open_peer_urls {
-        check_peer_urls(cluster).await?;
+        match check_peer_urls(cluster).await {
+            Err(failure) if has_access => errln!("warning: {failure}"),
+            checked => checked?,
+        }
     }
     check_unused(&mut connection, &rights, args).await?;
-    let authority = if args.no_certificate { None } else { Some(authority(flags, args)?) };
 
-    create(&mut connection, &rights, args).await?;
-    if access(&connect(cluster).await?.1, name) != Access::Prefix {
-        errln!("warning: {name} has permissions besides /{name}/; see `pintle ctl user get {name} --detail`");
-    }
-    for other in rights.users_with_access(name).filter(|other| other != name) {
-        errln!(
-            "warning: the user {other} has access below /{name}/; see `pintle ctl user get {other} --detail`"
-        );
-    }
+    let is_only_limit =
+        has_access && args.limit.is_some() && args.issuer.is_none() && args.issuer_key.is_none();
+    let authority = match (!args.no_certificate).then(|| authority(flags, args)).transpose() {
+        Err(failure) if is_only_limit => {
+            errln!("note: no certificate is issued: {failure}");
+            None
+        }
+        loaded => loaded?,
+    };
+
+    // The limit comes first, so the tenant never has access without it.
+    let mut tenant =
+        find(&rights, name).cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
+    tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
+    change(&mut connection, Change::Put(tenant)).await?;
+    grant_access(&mut connection, name).await?;
+    warn_of_weak_isolation(&mut connection, name).await?;
 
     let spec = CertificateSpec::client(name, None);
     let issue = |authority: Authority| authority.issued(&format!("tenant-{name}"), &spec, clock::now());
@@ -92,41 +106,48 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     Ok(())
 }
 
-/// The limit comes first and the user's role last, so the tenant never has access without its limit.
-async fn create(connection: &mut Connection, rights: &Rights, args: &AddArgs) -> Result<(), Failure> {
-    let name = &args.name;
-    let mut tenant =
-        find(rights, name).cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
-    tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
-    if rights.user(name).is_none() {
-        tenant.oldest_revision = hide_history(connection, name).await?;
-        tenant.created_revision = if args.adopt { 0 } else { tenant.oldest_revision };
+async fn warn_of_weak_isolation(connection: &mut Connection, name: &str) -> Result<(), Failure> {
+    let rights = read_rights(connection).await?;
+    if access(&rights, name) != Access::Prefix {
+        errln!("warning: {name} has permissions besides /{name}/; see `pintle ctl user get {name} --detail`");
     }
-    change(connection, Change::Put(tenant)).await?;
+    for other in rights.users_with_access(name).filter(|other| *other != name) {
+        errln!(
+            "warning: the user {other} has access below /{name}/; see `pintle ctl user get {other} --detail`"
+        );
+    }
+    if find(&rights, name)?.limit_bytes == 0 {
+        errln!("warning: {name} has no --limit, so it can fill the storage of all tenants");
+    }
 
-    if rights.role(name).is_none() {
-        call!(connection.role_add(pb::AuthRoleAddRequest { name: name.clone() }));
+    let quota = status(connection).await?.db_size_quota.cast_unsigned();
+    let limits = rights.state().tenants.iter().map(|tenant| tenant.limit_bytes).fold(0, u64::saturating_add);
+    let with_history = limits.saturating_mul(4);
+    if (1..with_history).contains(&quota) {
+        errln!(
+            "warning: with their history, all tenants may take {}, but the quota of the storage is {}",
+            bytes(with_history),
+            bytes(quota)
+        );
     }
-    grant_prefix(connection, name).await?;
-    if rights.user(name).is_none() {
-        let options = Some(UserAddOptions { no_password: true });
-        let request = pb::AuthUserAddRequest { name: name.clone(), options, ..Default::default() };
-        call!(connection.user_add(request));
-    }
-    call!(
-        connection.user_grant_role(pb::AuthUserGrantRoleRequest { user: name.clone(), role: name.clone() })
-    );
     Ok(())
 }
 
-/// Returns a revision from which on nothing can be seen of a removed tenant with this name. The current one won't do:
-/// it may be the deletion of that tenant's keys, whose events have the previous values.
-async fn hide_history(connection: &mut Connection, name: &str) -> Result<u64, Failure> {
-    let put = pb::PutRequest { key: format!("/{name}/pintle-new-tenant").into(), ..Default::default() };
-    let delete = pb::DeleteRangeRequest { key: put.key.clone(), ..Default::default() };
-    connection.call(async |member| member.kv.put(put).await).await?;
-    connection.call(async |member| member.kv.delete_range(delete).await).await?;
-    Ok(connection.current_revision().await.map_err(failed)?.cast_unsigned())
+async fn check_state(connection: &mut Connection, rights: &Rights, name: &str) -> Result<(), Failure> {
+    if let Some(command) = value_of(connection, closed_key(name)).await? {
+        let command = String::from_utf8_lossy(&command);
+        return Err(Failure::with_help(
+            format!("{name} is being restored or removed"),
+            &format!("wait for that; if it was interrupted, repeat `pintle ctl {}`", printable(&command)),
+        ));
+    }
+    if rights.user(name).is_none() && !get(connection).await?.guards_tenants {
+        return Err(Failure::with_help(
+            "this member is of an earlier release, and would not hide an earlier tenant with this name",
+            "name an upgraded member in --endpoints, or use the `pintle ctl` of that release",
+        ));
+    }
+    Ok(())
 }
 
 /// A new tenant must not get what belongs to somebody else, such as the keys below `/registry/`.
@@ -232,5 +253,14 @@ fn authority(flags: &ConnectionArgs, args: &AddArgs) -> Result<Authority, Failur
     let key = args.issuer_key.clone().unwrap_or_else(|| issuer.with_extension("key"));
 
     pki::make_directory(&args.cert_dir, "choose another --cert-dir")?;
-    Authority::load(issuer, &key, &args.cert_dir, help)
+    let authority = Authority::load(issuer, &key, &args.cert_dir, help)?;
+
+    // A member sees only the CAs in its own files.
+    let pem = std::fs::read(issuer).map_err(|error| Failure::file(issuer, &error, help))?;
+    if pki::certificates(&pem).map_err(failed)?.first().is_some_and(|ca| ca.issuer != ca.subject) {
+        errln!(
+            "warning: the CA is an intermediate one; make sure that --peer-trusted-ca-file has no CA above it"
+        );
+    }
+    Ok(authority)
 }

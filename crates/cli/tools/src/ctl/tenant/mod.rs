@@ -2,21 +2,24 @@
 //!
 //! The tenant `blue` is a user, a role and limits with that name, and the keys below `/blue/`. No call changes all of
 //! them at once. So each command reads what exists and takes the missing steps, and can be repeated after a failure.
+//! The members deny all calls of the tenant while it is [closed](closed::Closed).
 
 mod add;
+mod closed;
+mod remove;
 mod restore;
 
 use super::args::ConnectionArgs;
 use super::auth::{call, permission};
 use super::cluster::{Cluster, Connection};
-use super::print::{Format, Table, bytes, json, outln};
-use super::prompt;
+use super::print::{Format, Table, bytes, json};
 use bytes::Bytes;
 use pintle_command::failure::Failure;
-use pintle_command::terminal::progress_bar;
+use pintle_raftstore::node::tenants::closed_key;
 use pintle_raftstore::state_machine::auth::Rights;
 use pintle_storage::KeyRange;
 use pintle_wire::authpb::Permission;
+use pintle_wire::authpb::UserAddOptions;
 use pintle_wire::authpb::permission::Type;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::change_request::Change;
@@ -55,7 +58,7 @@ pub(super) async fn run(
         TenantCommand::Add(args) => add::run(&cluster, flags, args).await,
         TenantCommand::List => list(&cluster, format).await,
         TenantCommand::Restore(args) => restore::run(&cluster, args).await,
-        TenantCommand::Remove { name, yes } => remove(&cluster, name, *yes).await,
+        TenantCommand::Remove { name, yes } => remove::run(&cluster, name, *yes).await,
     }
 }
 
@@ -70,7 +73,8 @@ struct Listed<'a> {
 }
 
 async fn list(cluster: &Cluster, format: Format) -> Result<(), Failure> {
-    let GetResponse { state, usage, .. } = get(&mut cluster.connect_any().await?).await?;
+    let mut connection = cluster.connect_any().await?;
+    let GetResponse { state, usage, .. } = get(&mut connection).await?;
     let rights = Rights::new(state.unwrap_or_default());
 
     let mut listed = Vec::new();
@@ -78,7 +82,9 @@ async fn list(cluster: &Cluster, format: Format) -> Result<(), Failure> {
     for (tenant, usage) in rights.state().tenants.iter().zip(usage) {
         let (name, limit_bytes) = (&tenant.name, tenant.limit_bytes);
         let (size_bytes, history_bytes) = (usage.current_bytes, usage.history_bytes);
+        let is_closed = value_of(&mut connection, closed_key(name)).await?.is_some();
         let access = match access(&rights, name) {
+            _ if is_closed => "none",
             Access::Prefix => "prefix",
             Access::Missing | Access::Suspended => "none",
             Access::Other => "other",
@@ -93,43 +99,6 @@ async fn list(cluster: &Cluster, format: Format) -> Result<(), Failure> {
         Format::Table => table.print(format),
         Format::Simple | Format::Fields => table.print_columns(),
     }
-    Ok(())
-}
-
-async fn remove(cluster: &Cluster, name: &str, is_confirmed: bool) -> Result<(), Failure> {
-    let (mut connection, rights) = connect(cluster).await?;
-    find(&rights, name)?;
-    let count = page(&mut connection, name, None).await?.count;
-    let plan =
-        format!("This deletes the tenant {name}: its user, its role, and {count} keys below /{name}/.");
-    prompt::confirm(&plan, name, is_confirmed)?;
-
-    // The token of a login may have expired during the question.
-    let (mut connection, rights) = connect(cluster).await?;
-    if rights.user(name).is_some() {
-        call!(connection.user_delete(pb::AuthUserDeleteRequest { name: name.into() }));
-    }
-    if rights.role(name).is_some() {
-        call!(connection.role_delete(pb::AuthRoleDeleteRequest { role: name.into() }));
-    }
-
-    let bar = progress_bar(PROGRESS, "deleting", count.cast_unsigned());
-    let mut after = None;
-    loop {
-        let kvs = page(&mut connection, name, after).await?.kvs;
-        let (Some(first), Some(last)) = (kvs.first(), kvs.last()) else { break };
-        let (key, range_end) = (first.key.clone(), successor(&last.key));
-        let request = pb::DeleteRangeRequest { key, range_end, prev_kv: false };
-        connection.call(async |member| member.kv.delete_range(request).await).await?;
-        after = Some(last.key.clone());
-        bar.inc(kvs.len() as u64);
-    }
-    drop(bar);
-
-    // Last, so that a repeated command still finds the tenant.
-    change(&mut connection, Change::Delete(name.into())).await?;
-    outln!("Tenant {name} removed. Its certificate would work again for a new tenant with this name,");
-    outln!("unless you revoke it with `pintle ctl revoke`.");
     Ok(())
 }
 
@@ -162,23 +131,52 @@ fn prefix_permission(name: &str) -> Permission {
     permission(Type::Readwrite, &KeyRange::prefix(format!("/{name}/")))
 }
 
-async fn grant_prefix(connection: &mut Connection, name: &str) -> Result<(), Failure> {
+/// Adds what is missing of the tenant's role and user. The user gets its role last.
+async fn grant_access(connection: &mut Connection, name: &str) -> Result<(), Failure> {
+    let rights = read_rights(connection).await?;
+    if rights.role(name).is_none() {
+        call!(connection.role_add(pb::AuthRoleAddRequest { name: name.into() }));
+    }
     let request =
         pb::AuthRoleGrantPermissionRequest { name: name.into(), perm: Some(prefix_permission(name)) };
     call!(connection.role_grant_permission(request));
+
+    if rights.user(name).is_none() {
+        let options = Some(UserAddOptions { no_password: true });
+        call!(connection.user_add(pb::AuthUserAddRequest {
+            name: name.into(),
+            options,
+            ..Default::default()
+        }));
+    }
+    call!(connection.user_grant_role(pb::AuthUserGrantRoleRequest { user: name.into(), role: name.into() }));
     Ok(())
 }
 
 fn find<'a>(rights: &'a Rights, name: &str) -> Result<&'a Tenant, Failure> {
-    let tenant = rights.state().tenants.iter().find(|tenant| tenant.name == name);
+    let tenant = rights.tenant(name.as_bytes());
     let help = "`pintle ctl tenant list` shows the tenants";
     tenant.ok_or_else(|| Failure::with_help(format!("there is no tenant {name}"), help))
 }
 
 async fn connect(cluster: &Cluster) -> Result<(Connection, Rights), Failure> {
     let mut connection = cluster.connect_any().await?;
-    let state = get(&mut connection).await?.state;
-    Ok((connection, Rights::new(state.unwrap_or_default())))
+    let rights = read_rights(&mut connection).await?;
+    Ok((connection, rights))
+}
+
+async fn read_rights(connection: &mut Connection) -> Result<Rights, Failure> {
+    Ok(Rights::new(get(connection).await?.state.unwrap_or_default()))
+}
+
+async fn value_of(connection: &mut Connection, key: Bytes) -> Result<Option<Bytes>, Failure> {
+    let request = pb::RangeRequest { key, ..Default::default() };
+    let mut response = connection.call(async |member| member.kv.range(request).await).await?;
+    Ok(response.kvs.pop().map(|found| found.value))
+}
+
+async fn status(connection: &mut Connection) -> Result<pb::StatusResponse, Failure> {
+    connection.call(async |member| member.maintenance.status(pb::StatusRequest {}).await).await
 }
 
 async fn get(connection: &mut Connection) -> Result<GetResponse, Failure> {

@@ -2,13 +2,15 @@
 //!
 //! The tenant has no access meanwhile, and can't read those revisions later. So it never sees a mix of two states.
 
+use super::closed::Closed;
 use super::{
-    Access, PROGRESS, STEP_KEYS, access, change, connect, find, grant_prefix, page, prefix_permission,
+    Access, PROGRESS, STEP_KEYS, access, change, connect, find, grant_access, page, prefix_permission,
+    read_rights, status, value_of,
 };
 use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::auth::call;
 use crate::ctl::cluster::{Cluster, Connection};
-use crate::ctl::print::outln;
+use crate::ctl::print::{bytes, outln};
 use crate::ctl::prompt;
 use bytes::Bytes;
 use pintle_archive::{Moment, Reader, Record, Selection, Target, Timestamp};
@@ -16,12 +18,14 @@ use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, progress_bar};
 use pintle_encryption::KeyName;
-use pintle_storage::etcd::messages::txn_request;
+use pintle_raftstore::node::tenants::{closed_key, removed_key};
+use pintle_raftstore::state_machine::auth::Rights;
 use pintle_storage::{LeaseId, Op, Txn};
 use pintle_wire::authpb::Permission;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::Tenant;
 use pintle_wire::pintle::tenants::change_request::Change;
+use prost::Message;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,13 +66,7 @@ pub(in crate::ctl) struct RestoreArgs {
 pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Failure> {
     let name = &args.name;
     let (mut connection, rights) = connect(cluster).await?;
-    let tenant = find(&rights, name)?;
-    if !matches!(access(&rights, name), Access::Prefix | Access::Suspended) {
-        return Err(failed(format!(
-            "the access of {name} can't be revoked and granted again\nhelp: authentication must be enabled, and \
-             `pintle ctl user get {name} --detail` must show only the role {name} with the prefix /{name}/"
-        )));
-    }
+    let tenant = restorable(&mut connection, &rights, args).await?;
     let current = page(&mut connection, name, None).await?;
 
     let reader = args.key.reader(&args.from).await?;
@@ -86,6 +84,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
         ));
     }
     let archived = read(&reader, &moment, name).await?;
+    check_space(&mut connection, &tenant, &archived).await?;
     name_encryption_keys(&archived);
 
     let (count, old_count, flags) = (current.count, archived.len(), moment.flags());
@@ -94,8 +93,80 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
          The tenant has no access until that is done. After an interruption, repeat it with {flags}."
     );
     prompt::confirm(&plan, name, args.yes)?;
-    let help = format!("{name} may have no access now; repeat the restore with {flags}");
-    replace(cluster, name, archived).await.map_err(|error| Failure::with_help(error, &help))
+    let help = format!(
+        "if `pintle ctl tenant list` keeps showing no access for {name}, repeat the restore with {flags}"
+    );
+    replace(cluster, tenant, archived, &moment).await.map_err(|error| Failure::with_help(error, &help))
+}
+
+/// The tenant as it is, or as it was before its removal.
+async fn restorable(
+    connection: &mut Connection,
+    rights: &Rights,
+    args: &RestoreArgs,
+) -> Result<Tenant, Failure> {
+    let name = &args.name;
+    if access(rights, name) == Access::Other {
+        return Err(failed(format!(
+            "the access of {name} can't be revoked and granted again\nhelp: authentication must be enabled, and \
+             `pintle ctl user get {name} --detail` must show only the role {name} with the prefix /{name}/"
+        )));
+    }
+    if let Ok(tenant) = find(rights, name) {
+        return Ok(tenant.clone());
+    }
+
+    if rights.user(name).is_some()
+        || rights.role(name).is_some()
+        || page(connection, name, None).await?.count > 0
+    {
+        return Err(Failure::with_help(
+            format!("there is no tenant {name}, but there are keys, a user or a role with that name"),
+            "if they are to be replaced, first run `pintle ctl tenant add` with --adopt",
+        ));
+    }
+    match value_of(connection, removed_key(name)).await?.filter(|encoded| !encoded.is_empty()) {
+        Some(encoded) => Tenant::decode(encoded).map_err(failed),
+        None if args.from_earlier_tenant => {
+            errln!("warning: {name} gets no limit; set one with `pintle ctl tenant add {name} --limit SIZE`");
+            let created_revision = connection.current_revision().await.map_err(failed)?.cast_unsigned();
+            Ok(Tenant { name: name.clone(), created_revision, ..Tenant::default() })
+        }
+        None => Err(Failure::with_help(
+            format!("there is no tenant {name}, and no record of its removal"),
+            "check the name with `pintle ctl tenant list`, or set --from-earlier-tenant to create it from the archive",
+        )),
+    }
+}
+
+/// A restore that fills the storage would stop all tenants.
+async fn check_space(
+    connection: &mut Connection,
+    tenant: &Tenant,
+    archived: &Records,
+) -> Result<(), Failure> {
+    let size_of = |records: &Records| records.values().map(|record| record.size() as u64).sum::<u64>();
+    let size = size_of(archived);
+    if (1..size).contains(&tenant.limit_bytes) {
+        errln!(
+            "warning: the restored {} exceed the limit of the tenant, so it can't create objects",
+            bytes(size)
+        );
+    }
+
+    let status = status(connection).await?;
+    let free = (status.db_size_quota - status.db_size_in_use).max(0).cast_unsigned();
+    if status.db_size_quota == 0 || size <= free {
+        return Ok(());
+    }
+    let written = size_of(&differences(connection, &tenant.name, archived.clone()).await?);
+    if written <= free {
+        return Ok(());
+    }
+    Err(Failure::with_help(
+        format!("the restore would write {}, but the storage has only {} free", bytes(written), bytes(free)),
+        "wait for the next compaction, delete other data, or raise --quota-backend-bytes",
+    ))
 }
 
 /// A key may have been retired since, and only the tenant's API servers know which ones they have.
@@ -109,6 +180,7 @@ fn name_encryption_keys(records: &Records) {
 /// Reads all keys of the tenant into memory, so that a damaged archive is noticed before anything changes.
 async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, Failure> {
     let prefix = prefix_permission(name).key;
+    let closed = closed_key(name);
     let is_own = |directory: &[u8]| directory.starts_with(&prefix);
     let mut records = Records::new();
     let mut add = |record: Record| {
@@ -122,9 +194,15 @@ async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, F
         bar.set_position(done);
     };
 
-    let selection = Selection::Directories(&is_own, &BTreeSet::new());
+    let selection = Selection::Directories(&is_own, &BTreeSet::from([closed.clone()]));
     for damage in reader.state(moment, selection, &mut add, &mut show).await.map_err(failed)? {
         errln!("warning: {damage}; an earlier snapshot was used, with the same result");
+    }
+    if let Some(record) = records.get(&closed) {
+        return Err(Failure::with_help(
+            format!("{name} was being restored or removed at {moment}, so it had only a part of its keys"),
+            &format!("--to-revision {} is the last moment before that", record.create_revision - 1),
+        ));
     }
     if records.is_empty() {
         return Err(failed(format!("{name} had no keys at {moment}\nhelp: check the time and the archive")));
@@ -132,11 +210,24 @@ async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, F
     Ok(records)
 }
 
-async fn replace(cluster: &Cluster, name: &str, archived: Records) -> Result<(), Failure> {
+async fn replace(
+    cluster: &Cluster,
+    tenant: Tenant,
+    archived: Records,
+    moment: &Moment,
+) -> Result<(), Failure> {
+    let name = &tenant.name;
     // The token of the first login may have expired by now.
-    let (mut connection, rights) = connect(cluster).await?;
-    let tenant = find(&rights, name)?.clone();
-    if access(&rights, name) != Access::Suspended {
+    let mut connection = cluster.connect_any().await?;
+    let closed =
+        Closed::close(&mut connection, name, format!("tenant restore {name} {}", moment.flags())).await?;
+
+    let rights = read_rights(&mut connection).await?;
+    if find(&rights, name).is_err() {
+        change(&mut connection, Change::Put(tenant.clone())).await?;
+    }
+    // This ends its watches, and the writes that members have already proposed.
+    if access(&rights, name) == Access::Prefix {
         let Permission { key, range_end, .. } = prefix_permission(name);
         let request = pb::AuthRoleRevokePermissionRequest { role: name.into(), key, range_end };
         call!(connection.role_revoke_permission(request));
@@ -144,12 +235,18 @@ async fn replace(cluster: &Cluster, name: &str, archived: Records) -> Result<(),
 
     let changes = differences(&mut connection, name, archived).await?;
     let count = changes.len();
-    write(&mut connection, changes).await?;
+    write(&mut connection, &closed, changes).await?;
+    closed.write(&mut connection, Txn::new().then(Op::delete(removed_key(name)))).await?;
 
-    let revision = connection.current_revision().await.map_err(failed)?;
-    let tenant = Tenant { oldest_revision: revision.cast_unsigned(), ..tenant };
+    let mut tenant = find(&read_rights(&mut connection).await?, name)?.clone();
+    tenant.oldest_revision = connection.current_revision().await.map_err(failed)?.cast_unsigned();
+    if moment.position.revision < tenant.created_revision {
+        // The name has gone back to an earlier owner, so the time in between is somebody else's.
+        tenant.created_revision = tenant.oldest_revision;
+    }
     change(&mut connection, Change::Put(tenant)).await?;
-    grant_prefix(&mut connection, name).await?;
+    grant_access(&mut connection, name).await?;
+    closed.finish(&mut connection, Txn::new()).await?;
     outln!("Tenant {name} restored; keys changed: {count}. Restart its controllers and schedulers.");
     Ok(())
 }
@@ -184,7 +281,7 @@ async fn differences(
     }
 }
 
-async fn write(connection: &mut Connection, changes: Records) -> Result<(), Failure> {
+async fn write(connection: &mut Connection, closed: &Closed, changes: Records) -> Result<(), Failure> {
     let bar = progress_bar(PROGRESS, "writing", changes.len() as u64);
     let mut changes = changes.into_iter().peekable();
     while changes.peek().is_some() {
@@ -211,7 +308,7 @@ async fn write(connection: &mut Connection, changes: Records) -> Result<(), Fail
         }
 
         bar.inc(txn.success.len() as u64);
-        connection.call(async |member| member.kv.txn(txn_request(txn)).await).await?;
+        closed.write(connection, txn).await?;
     }
     Ok(())
 }

@@ -52,6 +52,7 @@ pub(crate) fn reserve_memory(received: &Received) -> Result<(), Status> {
         return Ok(());
     }
 
+    pintle_retry::note_activity();
     memory.report_to(&received.usage);
     let is_streamed = info.verb == "list" || (info.is_long_running() && info.verb != "watch");
     let admitted = if is_streamed {
@@ -191,7 +192,7 @@ impl http_body::Body for StreamedList {
         let piece = usize::try_from(self.body.size_hint().lower()).unwrap_or_default();
         if piece > self.largest_piece {
             self.largest_piece = piece;
-            if let Err(error) = self.memory.grow_response(self.gzip + list_buffers(piece)) {
+            if let Err(error) = self.memory.grow(Part::Response, self.gzip + list_buffers(piece)) {
                 return Poll::Ready(Some(Err(BodyError(error.to_string()))));
             }
         }

@@ -25,6 +25,8 @@ use tonic::Status;
 
 /// Maximum number of watches on one stream.
 const WATCHES_MAX: usize = 65_536;
+/// Maximum size in bytes of the events of one revision, for a user without the role `root`.
+const REVISION_BYTES_MAX: usize = 16 << 20;
 /// Watch ID in responses that do not belong to a watch.
 const NO_WATCH: i64 = -1;
 
@@ -178,8 +180,11 @@ impl ServerWatchStream {
         let options = watch_options(&request);
         let from_now = options.from.is_none();
         let mut watcher = self.service.node.watch(options);
-        watcher.client_reads =
-            Some(Arc::clone(permission.client.history_reads().unwrap_or(&self.history_reads)));
+        let reads_of_user = permission.client.history_reads();
+        watcher.client_reads = Some(Arc::clone(reads_of_user.unwrap_or(&self.history_reads)));
+        if reads_of_user.is_some() {
+            watcher.limit_revisions(REVISION_BYTES_MAX);
+        }
 
         // A client that requested no revision resumes after the one in this header.
         let revision = if from_now { watcher.position() - 1 } else { self.service.node.revision() };

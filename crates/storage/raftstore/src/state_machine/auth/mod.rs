@@ -3,7 +3,7 @@
 //! ```text
 //! changes       what the calls of the Auth service do to users and roles
 //! permissions   whether a user may run a command or read a range
-//! tenants       the limits of a tenant
+//! tenants       the names and the lease IDs of tenants
 //! ```
 
 mod changes;
@@ -12,7 +12,7 @@ mod tenants;
 
 pub use permissions::Permissions;
 pub use pintle_wire::pintle::command::AuthError;
-pub(crate) use tenants::{bytes_read, exceeds_limit, lease_ids};
+pub use tenants::lease_ids;
 
 use bytes::Bytes;
 use pintle_wire::authpb::{Role, User};
@@ -102,7 +102,8 @@ impl Rights {
         self.state.tenants.iter().any(|tenant| lease_ids(&tenant.name).contains(&id))
     }
 
-    fn tenant(&self, name: &[u8]) -> Option<&Tenant> {
+    /// The tenant with this name.
+    pub fn tenant(&self, name: &[u8]) -> Option<&Tenant> {
         let index = self.state.tenants.binary_search_by_key(&name, |tenant| tenant.name.as_bytes()).ok()?;
         Some(&self.state.tenants[index])
     }

@@ -127,7 +127,7 @@ impl Permissions {
     }
 
     /// Each tenant has its own IDs. Other users share the remaining ones.
-    fn owns_lease_id(&self, rights: &Rights, id: i64) -> bool {
+    pub(crate) fn owns_lease_id(&self, rights: &Rights, id: i64) -> bool {
         match &self.tenant {
             Some(tenant) => lease_ids(&tenant.name).contains(&id),
             None => !rights.is_tenant_lease(id),

@@ -1,8 +1,10 @@
 //! The limits of tenants, which etcd does not have.
 
 use super::client::{next, watch_response};
-use super::{Call, Client, Members, put_tenant, with_users};
+use super::{Call, Client, DENIED, Members, add_user_with_role, put_tenant, with_users};
 use crate::fixtures::{delete, get, put, txn};
+use futures_util::{StreamExt, stream};
+use pintle_raftstore::node::tenants::{Limit, closed_key};
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_storage::Error;
 use pintle_testkit::eventually;
@@ -20,7 +22,7 @@ const OVERHEAD: usize = 33;
 async fn fits(node: &Node, key: &str, bytes: usize) -> bool {
     match node.txn(txn([RequestTxn(txn([RequestPut(put(key, vec![0; bytes]))]))])).await {
         Ok(_) => true,
-        Err(NodeError::Storage(Error::NoSpace)) => false,
+        Err(NodeError::AtLimit { error, .. }) if *error == Error::NoSpace.into() => false,
         Err(error) => panic!("{key}: {error}"),
     }
 }
@@ -167,4 +169,88 @@ async fn revisions_below_the_oldest_are_compacted_only_for_that_tenant() {
             assert_eq!(client.send(&call).await.err().as_deref(), expected, "{}", call.description);
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_object_can_be_marked_for_deletion_at_each_limit() {
+    let members = with_users(Members::start_single().await).await;
+    let node = members.node(0);
+    let blue = node.for_user("blue".into());
+    put_tenant(node, "blue", 80_000, 0).await;
+    assert!(fits(&blue, "/blue/pod", 1000).await);
+
+    for _ in 0..10 {
+        node.put(put("/blue/state", vec![0; 70_000])).await.unwrap();
+    }
+    assert!(fits(&blue, "/blue/state", 70_100).await);
+    eventually!(matches!(
+        blue.put(put("/blue/state", vec![0; 70_000])).await,
+        Err(NodeError::AtLimit { limit: Limit::History, .. })
+    ))
+    .await;
+    assert!(fits(&blue, "/blue/pod", 1100).await);
+
+    put_tenant(node, "blue", 1000, 0).await;
+    let rejected = blue.put(put("/blue/new", "1")).await;
+    assert!(matches!(rejected, Err(NodeError::AtLimit { limit: Limit::Size, .. })), "{rejected:?}");
+    assert!(fits(&blue, "/blue/pod", 1200).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leases_are_limited_by_size_and_short_ones_still_work() {
+    let members = with_users(Members::start_single().await).await;
+    let blue = members.node(0).for_user("blue".into());
+    put_tenant(members.node(0), "blue", 1000, 0).await;
+
+    let grant = async |_| _ = blue.lease_grant(86_400, 0).await.unwrap();
+    stream::iter(0..8192).for_each_concurrent(32, &grant).await;
+    assert!(matches!(
+        blue.lease_grant(86_400, 0).await,
+        Err(NodeError::AtLimit { limit: Limit::Leases, .. })
+    ));
+    blue.lease_grant(15, 0).await.unwrap();
+
+    put_tenant(members.node(0), "blue", 500_000_000, 0).await;
+    grant(0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_closed_tenant_is_denied_whatever_its_roles_are() {
+    let members = with_users(Members::start_single().await).await;
+    members.node(0).put(pb::PutRequest { key: closed_key("blue"), ..Default::default() }).await.unwrap();
+
+    for (name, expected) in [("blue", Some(DENIED)), ("green", None)] {
+        let client = Client::of(&members, 0).log_in(name).await;
+        let key = format!("/{name}/key");
+        for call in [
+            Call::new("KV/Put", put(&key, "1")),
+            Call::new("KV/Range", get(&key)),
+            Call::new("KV/RangeStream", get(&key)),
+            Call::new("KV/Txn", txn([RequestRange(get(&key))])),
+            Call::new("Scan/Scan", ScanRequest { key: key.clone().into(), ..Default::default() }),
+            Call::new("Lease/LeaseGrant", pb::LeaseGrantRequest { id: 0, ttl: 100 }),
+            Call::watch(get(&key)),
+        ] {
+            assert_eq!(client.send(&call).await.err().as_deref(), expected, "{}", call.description);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_user_of_a_tenant_sees_nothing_of_the_former_one() {
+    let members = with_users(Members::start_single().await).await;
+    let node = members.node(0);
+    node.put(put("/blue/secret", "1")).await.unwrap();
+    node.delete_range(delete("/blue/secret")).await.unwrap();
+    let revision = node.revision().cast_signed();
+    node.change_rights(Change::DeleteUser("blue".into())).await.unwrap();
+
+    let root = Client::of(&members, 0).log_in("root").await;
+    let [add_user, _, grant_role] = add_user_with_role("blue");
+    root.send(&add_user).await.unwrap();
+    root.send(&grant_role).await.unwrap();
+
+    let read =
+        node.for_user("blue".into()).range(&pb::RangeRequest { revision, ..get("/blue/secret") }).await;
+    assert!(matches!(read, Err(NodeError::Storage(Error::Compacted { .. }))), "{read:?}");
 }
