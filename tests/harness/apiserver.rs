@@ -228,7 +228,10 @@ fn command(program: &Path, directory: &Directory, flags: &[&str]) -> std::proces
     command.arg("--advertise-address=127.0.0.1").arg(format!("--cert-dir={}", directory.path().display()));
     command.arg(directory.write_flag("--token-auth-file", "tokens.csv", &token_file()));
     // The flags of the test come last, because the last value of a flag counts.
-    command.args(flags);
+    match flags.contains(&MEMORY).then(|| directory.shape_flags()).flatten() {
+        Some(storage) => command.args(storage).args(flags.iter().filter(|flag| **flag != MEMORY)),
+        None => command.args(flags),
+    };
     command
 }
 

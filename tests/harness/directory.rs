@@ -1,14 +1,17 @@
 //! Directories for tests: temporary ones, kept when the test fails, and permanent ones.
 
 use crate::binary;
+use crate::shape::ShapedStorage;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Temporary directory of one test; deleted on drop unless the test fails.
 #[derive(Debug)]
 pub struct Directory {
     path: PathBuf,
+    storage: OnceLock<Option<ShapedStorage>>,
 }
 
 impl Directory {
@@ -30,7 +33,12 @@ impl Directory {
         // A failed test of an earlier process with the same ID may have left it.
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir_all(&path).unwrap();
-        Directory { path }
+        Directory { path, storage: OnceLock::new() }
+    }
+
+    /// In a run with a shape, the flags for the storage of the server in this directory. It outlasts restarts of that server.
+    pub(crate) fn shape_flags(&self) -> Option<&[String]> {
+        self.storage.get_or_init(ShapedStorage::start).as_ref().map(|storage| &storage.flags[..])
     }
 
     /// Permanent directory for downloads, shared by all tests that use this name.

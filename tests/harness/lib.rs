@@ -42,6 +42,7 @@ pub mod program;
 mod released;
 mod routes;
 mod server;
+mod shape;
 mod tls;
 mod turn;
 mod webhook;

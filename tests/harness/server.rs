@@ -48,7 +48,15 @@ impl Server {
     }
 
     fn start_by(mut command: Command, directory: Arc<Directory>, flags: &[&str]) -> Server {
-        command.args(["dev", "--port=0", "--data-dir"]).arg(directory.path()).args(flags);
+        command.args(["dev", "--port=0", "--data-dir"]).arg(directory.path());
+        if let Some(storage) = directory.shape_flags() {
+            let mut parts = flags.splitn(2, |flag| *flag == "--");
+            let own = parts.next().unwrap_or_default();
+            command.args(own.iter().filter(|flag| !["--in-memory", "--no-archive"].contains(flag)));
+            command.args(["--no-archive", "--"]).args(storage).args(parts.flatten());
+        } else {
+            command.args(flags);
+        }
         let process = Process::spawn(command, directory.path().join("log"));
         let line = process.line().expect("the server gets ready");
 

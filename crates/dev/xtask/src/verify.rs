@@ -1,8 +1,8 @@
 //! `cargo verify`: the checks of CI, except `.ci/lint` and `.ci/manual`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > tests > all tests > cluster > chaos > soak > benchmarks > instructions
-//!                                     in the background: model > simulate    > wire > rustdoc
+//! format > features > lint and build > catalog > tests > all tests > shapes > cluster > chaos > soak > benchmarks > instructions
+//!                                     in the background: model > simulate             > wire > rustdoc
 //! ```
 //!
 //! Tests of real processes often wait for timers. The stages that no clock affects use the cores meanwhile.
@@ -16,7 +16,7 @@ use crate::generated;
 use crate::program::{self, cargo, linting};
 use crate::soak;
 use crate::stages::Stages;
-use crate::test_runner::QUICK_BUILDS;
+use crate::test_runner::{QUICK_BUILDS, SHAPES};
 use std::collections::BTreeSet;
 use std::process::Command;
 
@@ -80,6 +80,9 @@ fn further_builds(stages: &mut Stages) -> Outcome {
 
 fn all_tests(stages: &mut Stages, args: &Args) -> Outcome {
     stages.run("all tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--all"]))))?;
+    stages.run("shapes", "run the failed test alone: `PINTLE_TEST_SHAPE=SHAPE cargo tests NAME`", || {
+        SHAPES.iter().try_for_each(|shape| program::run(linting(&mut cargo(&["tests", "--shape", shape]))))
+    })?;
     if args.cluster {
         stages.run("cluster", "run `cargo cluster`", cluster)?;
     }

@@ -201,7 +201,11 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
         );
     }
 
-    let storage = if prepared.args.in_memory { None } else { Some(directory.storage()) };
+    let storage = if prepared.user_flags.has("etcd-servers") {
+        Some(PathBuf::from("--etcd-servers"))
+    } else {
+        (!prepared.args.in_memory).then(|| directory.storage())
+    };
     let details = prepared.greeting_details(&directory.audit_log());
     let version = options.feature_gates.version();
     let greet = |address, kubeconfig: &Path| {
@@ -228,6 +232,12 @@ impl Prepared<'_> {
     /// Checks the input, and then generates the missing files.
     fn new(args: &DevArgs) -> Result<Prepared<'_>, Failure> {
         let user_flags = UserFlags::parse(&args.apiserver_flags)?;
+        let has_own_storage = !args.no_archive || args.in_memory || args.reset || args.cluster().is_some();
+        if user_flags.has("etcd-servers") && has_own_storage {
+            let message = "--etcd-servers can't follow `--` while `pintle dev` has its own storage\n\
+                           help: set --no-archive, and none of --in-memory, --reset and --nodes; or run `pintle apiserver`";
+            return Err(Failure::Usage(message.to_owned()));
+        }
         let manifests = manifests::read(&args.load).map_err(|error| Failure::with_help(error, LOAD_HELP))?;
         if let Some(path) = &args.kubeconfig {
             kubeconfig::check_replaceable(path)?;
@@ -251,14 +261,16 @@ impl Prepared<'_> {
 
     /// Options of the single server, and the warnings about its flags. `appended` flags extend its lists.
     fn options(&self, appended: &[String]) -> Result<(Options, Vec<String>), Failure> {
-        let storage = if self.args.in_memory {
-            "--embedded-storage=memory".to_owned()
+        let storage = if self.user_flags.has("etcd-servers") {
+            None
+        } else if self.args.in_memory {
+            Some("--embedded-storage=memory".to_owned())
         } else {
-            file_flag("embedded-storage", &self.directory.storage())?
+            Some(file_flag("embedded-storage", &self.directory.storage())?)
         };
         let flags = self.apiserver_flags(self.args.port, &self.directory.audit_log())?;
 
-        let words: Vec<&str> = flags.iter().chain([&storage]).chain(appended).map(String::as_str).collect();
+        let words: Vec<&str> = flags.iter().chain(&storage).chain(appended).map(String::as_str).collect();
         Ok(options::read(&FlagValues::from_words(&words)?)?)
     }
 

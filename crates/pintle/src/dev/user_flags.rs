@@ -13,7 +13,7 @@ const RESERVED: [Reserved; 5] = [
     Reserved { names: &["secure-port"], help: "use --port, before `--`" },
     Reserved { names: &["bind-address"], help: "put it before `--`" },
     Reserved {
-        names: &["embedded-storage", "etcd-servers"],
+        names: &["embedded-storage"],
         help: "choose the storage with --data-dir, --in-memory or --nodes, or run `pintle apiserver`",
     },
     Reserved {

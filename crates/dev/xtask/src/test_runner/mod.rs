@@ -27,6 +27,9 @@ const CARGO_TEST: [&str; 3] = ["test", "--no-default-features", "--workspace"];
 /// The variable that names the `pintle` under test.
 const TEST_BINARY: &str = "PINTLE_TEST_BINARY";
 
+/// The values of `--shape`.
+pub(crate) const SHAPES: [&str; 2] = ["tenant", "etcd"];
+
 /// The programs that run longest. They start first, so that the run does not end with one of them alone.
 const LONGEST: [&str; 7] = [
     "tests/operations/main.rs",
@@ -47,6 +50,9 @@ pub(crate) struct Args {
     /// Run all tests but the quick ones
     #[arg(long, conflicts_with_all = ["all", "arguments"])]
     second_tier: bool,
+    /// Run the quick tests of the API server as a tenant beside a busy neighbour, or on etcd; with TLS and encryption
+    #[arg(long, value_parser = SHAPES, conflicts_with_all = ["all", "second_tier", "arguments"])]
+    shape: Option<String>,
     /// Arguments for `cargo test`, which then selects among all tests. Example: --test api watches::
     #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
     arguments: Vec<String>,
@@ -68,6 +74,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
         // The parsed arguments would lack a leading `--`, which separates those of the test programs.
         let arguments = std::env::args_os().skip(2);
         vec![run_with_log("cargo test", cargo(&CARGO_TEST).args(arguments), |line| println!("{line}"))?]
+    } else if let Some(shape) = &args.shape {
+        run_shape(shape)?
     } else if args.all {
         run_tier(Tier::All)?
     } else if args.second_tier {
@@ -88,8 +96,18 @@ pub(crate) fn run(args: &Args) -> Outcome {
     Ok(())
 }
 
+fn run_shape(shape: &str) -> Result<Vec<Finished>, Failure> {
+    let mut jobs = build(Tier::Quick, QuickList::read()?.without_exceptions_of(shape)?)?;
+    // The other programs start no API server.
+    jobs.retain(|job| job.source.starts_with("tests/"));
+    for job in &mut jobs {
+        job.command.env("PINTLE_TEST_SHAPE", shape);
+    }
+    run_jobs(jobs)
+}
+
 fn run_tier(tier: Tier) -> Result<Vec<Finished>, Failure> {
-    let mut jobs = build(tier)?;
+    let mut jobs = build(tier, QuickList::read()?)?;
     if tier == Tier::Quick {
         isolate(&mut jobs)?;
     } else {
@@ -104,7 +122,7 @@ fn run_tier(tier: Tier) -> Result<Vec<Finished>, Failure> {
 }
 
 /// Builds the test programs of a tier.
-fn build(tier: Tier) -> Result<Vec<Job>, Failure> {
+fn build(tier: Tier, mut quick_list: QuickList) -> Result<Vec<Job>, Failure> {
     let mut programs = Vec::new();
     if tier == Tier::Quick {
         for build in &QUICK_BUILDS {
@@ -116,7 +134,6 @@ fn build(tier: Tier) -> Result<Vec<Job>, Failure> {
         programs = test_program::build(cargo(&CARGO_TEST))?;
     }
 
-    let mut quick_list = QuickList::read()?;
     let mut jobs = Vec::new();
     for program in programs {
         let names = quick_list.select(tier, &program.source, program.list()?);

@@ -3,6 +3,7 @@
 use crate::failure::Failure;
 
 const QUICK_LIST: &str = "tests/quick.txt";
+const SHAPE_EXCEPTIONS: &str = "tests/shapes.txt";
 
 /// Test programs that one call of cargo builds. Cargo selects the same targets in all packages of a call.
 pub(crate) struct QuickBuild {
@@ -62,6 +63,20 @@ impl QuickList {
         Ok(QuickList::parse(&crate::file::read_text(QUICK_LIST.as_ref())?))
     }
 
+    /// Leaves out the tests that can't run in a shape.
+    pub(super) fn without_exceptions_of(mut self, shape: &str) -> Result<QuickList, Failure> {
+        // An exception may hide all tests of a line.
+        self.0.iter_mut().for_each(|pattern| pattern.has_matched = true);
+
+        let text = crate::file::read_text(SHAPE_EXCEPTIONS.as_ref())?;
+        let lines = text.lines().filter_map(|line| match line.split_once(" @") {
+            Some((test, only_in)) => (only_in == shape).then_some(test),
+            None => Some(line),
+        });
+        self.0.extend(QuickList::parse(&Vec::from_iter(lines).join("\n")).0);
+        Ok(self)
+    }
+
     fn parse(text: &str) -> QuickList {
         let mut source = "";
         let mut patterns = Vec::new();
@@ -106,9 +121,9 @@ impl QuickList {
     pub(super) fn check_all_matched(&self) -> Result<(), Failure> {
         match self.0.iter().find(|pattern| !pattern.has_matched) {
             // Other systems lack some of the tests.
-            Some(Pattern { source, prefix, .. }) if cfg!(target_os = "linux") => {
-                Err(Failure::Found(format!("{prefix:?} names no test of {source}; update {QUICK_LIST}")))
-            }
+            Some(Pattern { source, prefix, .. }) if cfg!(target_os = "linux") => Err(Failure::Found(
+                format!("{prefix:?} names no test of {source}; update {QUICK_LIST} or {SHAPE_EXCEPTIONS}"),
+            )),
             _ => Ok(()),
         }
     }
