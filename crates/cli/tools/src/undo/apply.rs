@@ -171,8 +171,10 @@ async fn carry_out(target: Target<'_>, step: &mut Step, owners: &finish::Owners)
         Action::Retain => return volumes::protect(target, step).await,
         Action::Update(_) => return update(target, step).await,
         Action::Delete => {
-            return delete(target, &step.former.path()?, step.live.as_ref().unwrap_or(&step.former.object))
-                .await;
+            let path = step.former.path()?;
+            let object = step.live.as_ref().unwrap_or(&step.former.object);
+            delete(target, &path, object).await?;
+            return if step.is_in_the_way { wait_until_gone(target, &path, object).await } else { Ok(()) };
         }
         Action::Create if step.live.is_none() => create(target, step, owners).await?,
         _ => {}
@@ -333,7 +335,9 @@ async fn wait_until_gone(target: Target<'_>, path: &str, deleted: &Value) -> Res
     let deadline = Instant::now() + DELETION_MAX;
     while target.get(path).await?.is_some_and(|live| live.uid() == deleted.uid()) {
         if Instant::now() > deadline {
-            return Err(StepError::Refused("the object that has its name is still being deleted".to_owned()));
+            return Err(StepError::Refused(
+                "the object that has its name or its address is still being deleted".to_owned(),
+            ));
         }
         sleep(RETRY_INTERVAL).await;
     }

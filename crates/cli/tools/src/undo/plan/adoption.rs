@@ -51,6 +51,26 @@ pub(super) fn newer_set(steps: &[Step], set: &Step, deployment: &Step) -> Option
     newest.filter(|newest| steps[*newest].uid() != set.uid())
 }
 
+/// If an earlier run has created only the Deployment, its controller has made the newest ReplicaSet at full size. Somebody may
+/// also have scaled it since, so the size is only reported.
+pub(super) fn name_other_sizes(steps: &mut [Step], contested: &HashSet<String>) {
+    for step in
+        steps.iter_mut().filter(|step| step.former.is("ReplicaSet") && matches!(step.action, Action::Compare))
+    {
+        let is_contested =
+            step.former.controller().is_some_and(|owner| contested.contains(owner.text_at(&["uid"])));
+        let replicas = |set: &Value| set["spec"]["replicas"].as_int().unwrap_or_default();
+        let former = replicas(&step.former.object);
+        if is_contested
+            && let Some(current) = step.live.as_ref().map(replicas).filter(|current| *current != former)
+        {
+            step.differences.push(format!(
+                "it has {current} replicas, and had {former}; if its rollout is stuck, `kubectl scale` sets that back"
+            ));
+        }
+    }
+}
+
 /// Expressions are taken to match.
 fn may_select(deployment: &Value, set: &Value) -> bool {
     let wanted = &deployment["spec"]["selector"]["matchLabels"];

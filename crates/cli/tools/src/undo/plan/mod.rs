@@ -44,6 +44,7 @@ pub(super) async fn make(
     sort(steps, &contested);
 
     plan_steps(target, steps).await?;
+    adoption::name_other_sizes(steps, &contested);
     skip_workloads_of_other_owners(steps);
     dependents::hold_back(steps, &left_out);
     check_namespaces(target, steps).await?;
