@@ -157,3 +157,17 @@ async fn parameters_of_a_new_crd_work_at_once_and_after_the_binding_is_recreated
         cluster.ok("PATCH", "/apis/example.com/v1/bans/ban", &json!({"word": next})).await;
     }
 }
+
+#[tokio::test]
+async fn patch_without_room_in_the_memory_budget_gets_429_although_failures_are_ignored() {
+    let mut cluster = start(&["--memory-limit-bytes=1"]).await;
+    let value = "[lists.range(500)].map(row, row.map(item, row))";
+    let patch = format!("[JSONPatch{{op: 'test', path: '/data', value: {value}}}]");
+    let mutation = json!({"patchType": "JSONPatch", "jsonPatch": {"expression": patch}});
+    let spec = json!({"failurePolicy": "Ignore", "reinvocationPolicy": "Never", "mutations": [mutation]});
+    policy(&mut cluster, "mutating", "configmaps", &spec).await;
+    bind(&mut cluster, "mutating", &json!({})).await;
+
+    assert!(cluster.error(429, "POST", CONFIG_MAPS, &named("a")).await.contains("need more memory"));
+    assert_eq!(cluster.status("GET", &format!("{CONFIG_MAPS}/a"), "").await, 404);
+}

@@ -24,6 +24,7 @@ pub(crate) use time::{NANOS_PER_SECOND, duration_text};
 
 use crate::eval::EvalError;
 use crate::types::Type;
+use pintle_meta::evaluation::{count_bytes, count_steps};
 use pintle_meta::{Str, Value};
 use std::fmt::{self, Debug, Display, Write};
 use std::sync::Arc;
@@ -32,6 +33,9 @@ use std::sync::Arc;
 const DEPTH_MAX: u32 = 1_000;
 /// Number of values, nested ones included, in the JSON of one value.
 const JSON_MAX: usize = 1_000_000;
+/// Memory and steps for each of those values, with the patch that is made of it. JSON repeats what lists only share.
+const JSON_VALUE_BYTES: usize = 128;
+const JSON_VALUE_STEPS: u64 = 64;
 /// Bytes of the text of a list or map; the rest is left out.
 const DISPLAY_MAX: usize = 16 << 10;
 
@@ -297,6 +301,8 @@ impl<'a> Val<'a> {
 
     fn to_limited_json(&self, left: &mut usize) -> Result<Value, EvalError> {
         *left = left.checked_sub(1).ok_or_else(|| EvalError::new("the result is too large"))?;
+        count_steps(JSON_VALUE_STEPS);
+        count_bytes(JSON_VALUE_BYTES + if let Val::Bytes(bytes) = self { 2 * bytes.len() } else { 0 });
 
         Ok(match self {
             Val::Null => Value::Null,

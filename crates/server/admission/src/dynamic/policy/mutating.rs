@@ -13,8 +13,10 @@ use crate::dynamic::metrics::{ErrorType, mutating_policy_checked};
 use pintle_catalog::admission_expressions::Purpose;
 use pintle_cel::{EvalError, Key, Val};
 use pintle_context::{Step, Verdict};
+use pintle_meta::evaluation::{count_bytes, count_steps, release_bytes};
 use pintle_meta::status::Cause;
 use pintle_meta::{Map, Object, Reason, Status, Str, Value};
+use pintle_resources::work_size;
 use pintle_schema::managed_fields::merge_configuration;
 use pintle_schema::patch::PatchError;
 use pintle_schema::patch::json::JsonPatch;
@@ -58,7 +60,7 @@ pub(in crate::dynamic) async fn mutate(
         let mut step = invocation.step(context.request, MUTATING_STAGE);
         step.before(&before);
 
-        let has_run = match run(invocation, context, &mut errors, &mut step).await {
+        let has_run = match run(invocation, context, &input, &mut errors, &mut step).await {
             Ok(has_run) => has_run,
             Err(status) => {
                 step.fault(Verdict::Rejected, &status.message);
@@ -86,10 +88,11 @@ pub(in crate::dynamic) async fn mutate(
     errors.into_result(context)
 }
 
-/// Applies the mutations of a policy. Returns whether its match conditions are met.
+/// Applies the mutations of a policy. Returns whether its match conditions are met. `input` is the object before this round.
 async fn run(
     invocation: &Invocation<'_>,
     context: &mut AdmissionContext<'_>,
+    input: &Value,
     errors: &mut Errors,
     step: &mut Step<'_>,
 ) -> Result<bool, Status> {
@@ -129,7 +132,10 @@ async fn run(
 
         match outcome {
             Ok(object) if object == versioned.object => {}
-            Ok(object) => context.replace(&versioned, object).await?,
+            Ok(object) => {
+                count_growth(input, &object);
+                context.replace(&versioned, object).await?;
+            }
             Err(error) if error.is_fatal() => return Err(Status::internal(error.to_string())),
             Err(error) => {
                 let verdict = errors.add_of_expression(invocation, context, &error.to_string());
@@ -140,6 +146,15 @@ async fn run(
         yield_after(cost).await;
     }
     Ok(true)
+}
+
+/// The request has memory only for the object that it came with, and each mutation can add megabytes.
+fn count_growth(input: &Value, mutated: &Value) {
+    let bytes = work_size::of_document(mutated).saturating_sub(work_size::of_document(input));
+    count_steps(bytes as u64 / 4);
+    count_bytes(bytes);
+    // The reservation stays. The next mutation counts these bytes again.
+    release_bytes(bytes);
 }
 
 fn key(invocation: &Invocation<'_>) -> [Str; 4] {
