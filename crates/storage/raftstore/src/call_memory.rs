@@ -106,7 +106,18 @@ impl CallMemory {
     /// # Errors
     /// As [`reserve`](Self::reserve).
     pub(crate) fn reserve_message(&self, bytes: usize) -> Result<(), NoMemory> {
-        self.reserve(Part::Body, COPIES.saturating_mul(bytes))
+        // Only one large write of a restricted user has its turn at a time. The others are not copied yet.
+        let copies = if self.flows.restricted.is_some() { 1 } else { COPIES };
+        self.reserve(Part::Body, copies.saturating_mul(bytes))
+    }
+
+    /// Reserves memory for a range of this size in bytes: as it is read, and encoded.
+    ///
+    /// # Errors
+    /// As [`reserve`](Self::reserve).
+    pub(crate) fn reserve_range(&self, bytes: usize) -> Result<(), NoMemory> {
+        self.reserve(Part::Response, bytes)?;
+        if CallMemory::is_large(bytes) { self.admit(Part::Values, bytes, usize::MAX) } else { Ok(()) }
     }
 
     /// Raises a part to at least `bytes`, in the flow for calls of that size.

@@ -29,7 +29,7 @@ pub enum Part {
     Body,
     /// Stored objects that it has read. Released when the handler returns.
     Objects,
-    /// Values that its rules and policies build. Released when the handler returns.
+    /// Values that its rules and policies build, or that a member reads for a range. Released when the handler returns.
     Values,
     /// What produces its response, the pieces that wait for the client included.
     Response,

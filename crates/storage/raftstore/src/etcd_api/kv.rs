@@ -17,10 +17,11 @@ use pintle_wire::pintle::scan::{ScanRequest, ScanResponse};
 use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
 
-/// Copies of a range or a chunk that a call keeps at once: as read, and encoded.
-const COPIES: usize = 2;
-/// A range of a user without the role `root` may have this fraction (1/n) of the memory limit.
-const RANGE_SHARE: usize = 6;
+/// Copies of a chunk that a stream keeps at once: as read, and encoded.
+const CHUNK_COPIES: usize = 2;
+/// A range of a user without the role `root` may have this fraction (1/n) of the memory limit. The two copies of
+/// a larger one fit into no budget.
+const RANGE_SHARE: usize = 3;
 
 #[async_trait]
 impl Kv for Service {
@@ -98,7 +99,7 @@ impl Service {
             if bytes > memory.memory.budget().nominal_limit() / RANGE_SHARE {
                 return Err(node.reject_at(Limit::Range).into());
             }
-            memory.reserve(Part::Response, COPIES * bytes).map_err(NodeError::from)?;
+            memory.reserve_range(bytes).map_err(NodeError::from)?;
         }
         let response = node.range(request).await?;
 
@@ -122,7 +123,7 @@ impl Service {
 /// Message with a chunk. A stream reserves memory for its largest chunk, and ends with an error if there is none.
 fn charged_chunk(chunk: RangeResponse, memory: Option<&CallMemory>) -> Result<RangeStreamResponse, Status> {
     if let Some(memory) = memory {
-        memory.reserve(Part::Response, COPIES * chunk.encoded_len()).map_err(NodeError::from)?;
+        memory.reserve(Part::Response, CHUNK_COPIES * chunk.encoded_len()).map_err(NodeError::from)?;
     }
     Ok(RangeStreamResponse { range_response: Some(chunk) })
 }

@@ -3,11 +3,12 @@
 //! A [`Node`] acts either for the member itself, which may do everything, or for one user. The gRPC services only have
 //! nodes of the second kind. So a call that forgets to identify its client is anonymous, and gets no key.
 
+use super::accounts::is_only_call;
 use super::propose::AppliedCommand;
 use super::{Node, Result};
 use crate::state_machine::auth::{AuthError, Permissions, Rights};
 use crate::state_machine::{State, operations};
-use pintle_storage::{Error, Revision};
+use pintle_storage::{Error, Revision, Urgency, with_urgency};
 use pintle_wire::etcdserverpb::TxnRequest;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::pintle::command::AuthChange;
@@ -150,7 +151,12 @@ impl Node {
             turn.permit = permit;
         }
 
-        let applied = self.inner.propose(command, user).await;
+        let applied = if turn.permit.as_ref().is_some_and(is_only_call) {
+            // It would otherwise wait for the writers of a busy neighbour to fill a batch.
+            Box::pin(with_urgency(Urgency::Urgent, self.inner.propose(command, user))).await
+        } else {
+            self.inner.propose(command, user).await
+        };
         drop(turn.permit.take());
         applied
     }

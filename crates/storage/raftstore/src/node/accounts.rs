@@ -162,6 +162,13 @@ impl Node {
     }
 }
 
+/// Whether this is the turn of a call beside which its user has no other.
+pub(super) fn is_only_call(turn: &OwnedSemaphorePermit) -> bool {
+    let free = turn.semaphore().available_permits();
+    // A call that takes all turns shows nothing of those that wait.
+    free > turn.num_permits() && free + turn.num_permits() == CALLS_MAX as usize
+}
+
 /// Waits for permits, for at most [`WAIT_MAX`].
 pub(super) async fn acquire(semaphore: &Arc<Semaphore>, permits: u32) -> Result<OwnedSemaphorePermit> {
     if let Ok(permit) = Arc::clone(semaphore).try_acquire_many_owned(permits) {

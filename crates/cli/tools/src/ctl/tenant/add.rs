@@ -159,7 +159,8 @@ async fn check_unused(connection: &mut Connection, rights: &Rights, args: &AddAr
     if !has_user && certificate.exists() {
         return Err(Failure::with_help(
             format!("{} belongs to an earlier tenant, which would get access again", certificate.display()),
-            "revoke it with `pintle ctl revoke` and delete its files, or choose another name",
+            "`pintle ctl tenant restore` brings that tenant back; for a new one, revoke the certificate with \
+             `pintle ctl revoke` and delete its files, or choose another name",
         ));
     }
 

@@ -115,7 +115,7 @@ impl Renewals {
                 if let Some(after) = self.outage.end() {
                     tracing::info!(?after, "renewal of {what} succeeded again");
                 }
-                started + RENEW_INTERVAL
+                pintle_retry::tick_after(started, RENEW_INTERVAL)
             }
             Err(status) => {
                 if self.outage.begin() {

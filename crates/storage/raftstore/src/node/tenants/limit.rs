@@ -65,10 +65,13 @@ impl Limit {
             Limit::Calls => "the user has too many calls running; find the client that sends them",
             Limit::Watches => "the user has too many watches; spread its API servers over the members",
             Limit::Memory => {
-                "the calls of the user hold their share of the memory; find the client that does not read"
+                "the calls of the user hold their share of the memory; look for a flood or a paused client"
             }
             Limit::Transaction => "a transaction reads too many stored bytes; split it",
-            Limit::Range => "the range is too large for the memory of this member; read it in smaller pages",
+            Limit::Range => {
+                "the range exceeds a third of the memory limit of this member; raise --memory-limit-bytes, or read \
+                 smaller pages"
+            }
         }
     }
 }
