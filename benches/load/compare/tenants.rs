@@ -53,7 +53,7 @@ pub(crate) struct TenantsArgs {
     /// Duration of each phase: settling, idle, light load, and light load beside the flood
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
     seconds: u32,
-    /// Also measure an API server after the Lease renewals of a day; needs --limit 100000000, and takes six minutes more
+    /// Also measure an API server after the Lease renewals of a day; needs --limit 50000000, and takes six minutes more
     #[arg(long)]
     day: bool,
 }

@@ -111,6 +111,12 @@ impl CallMemory {
         self.reserve(Part::Body, copies.saturating_mul(bytes))
     }
 
+    /// The largest range whose two copies leave a fifth of the budget to others. Closing their connections would make no
+    /// room for a larger one.
+    pub(crate) fn range_bytes_max(&self) -> usize {
+        self.memory.budget().capacity() / 5 * 2
+    }
+
     /// Reserves memory for a range of this size in bytes: as it is read, and encoded.
     ///
     /// # Errors

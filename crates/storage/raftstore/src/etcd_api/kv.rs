@@ -19,9 +19,6 @@ use tonic::{Request, Response, Status, async_trait};
 
 /// Copies of a chunk that a stream keeps at once: as read, and encoded.
 const CHUNK_COPIES: usize = 2;
-/// A range of a user without the role `root` may have this fraction (1/n) of the memory limit. The two copies of
-/// a larger one fit into no budget.
-const RANGE_SHARE: usize = 3;
 
 #[async_trait]
 impl Kv for Service {
@@ -96,7 +93,7 @@ impl Service {
             && !request.range_end.is_empty()
         {
             let bytes = Box::pin(node.range_bytes(request)).await?;
-            if bytes > memory.memory.budget().nominal_limit() / RANGE_SHARE {
+            if bytes > memory.range_bytes_max() {
                 return Err(node.reject_at(Limit::Range).into());
             }
             memory.reserve_range(bytes).map_err(NodeError::from)?;

@@ -69,7 +69,7 @@ impl Limit {
             }
             Limit::Transaction => "a transaction reads too many stored bytes; split it",
             Limit::Range => {
-                "the range exceeds a third of the memory limit of this member; raise --memory-limit-bytes, or read \
+                "the range does not fit into the memory budget of this member; raise --memory-limit-bytes, or read \
                  smaller pages"
             }
         }
