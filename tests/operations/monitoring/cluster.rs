@@ -1,7 +1,7 @@
 //! Three storage members, two API servers and an archiver, with clients that write and watch.
 
 use crate::archive::Archive;
-use crate::support::{CONFIG_MAPS, start_members};
+use crate::support::CONFIG_MAPS;
 use pintle_launcher::free_ports;
 use pintle_meta::base64;
 use pintle_testkit::eventually;
@@ -29,7 +29,7 @@ const CONFIG_MAP: &str =
 
 /// Running cluster. Its clients stop on drop.
 pub(crate) struct Cluster {
-    /// Client URLs of the members, which serve metrics, too.
+    /// Metrics URLs of the members. Their client URLs don't show tenants.
     pub(crate) storage: Vec<String>,
     /// Addresses of the API servers.
     pub(crate) servers: Vec<String>,
@@ -57,7 +57,13 @@ impl Cluster {
         let encryption_config = write_encryption_config(&data);
 
         let plan = Plan::new(3, "monitoring");
-        let members = start_members(&plan, &data).await;
+        let storage =
+            Vec::from_iter(free_ports(3).unwrap().iter().map(|port| format!("http://127.0.0.1:{port}")));
+        let members = Vec::from_iter(storage.iter().enumerate().map(|(index, metrics)| {
+            let flags = ["--initial-cluster", &plan.initial_cluster(), "--listen-metrics-urls", metrics];
+            plan.start_with(index, &data.path().join(Plan::name(index)), &flags)
+        }));
+        plan.healthy().await;
         add_tenant(&plan).await;
 
         let archiver = format!("127.0.0.1:{}", free_ports(1).unwrap()[0]);
@@ -88,7 +94,7 @@ impl Cluster {
         }
 
         Cluster {
-            storage: plan.clients,
+            storage,
             servers,
             archiver,
             certificates,
