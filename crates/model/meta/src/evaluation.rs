@@ -95,6 +95,21 @@ pub fn release_bytes(bytes: usize) {
     BYTES_LEFT.set(BYTES_LEFT.get().saturating_add(bytes));
 }
 
+/// Runs `work`, and lets later values use all memory that it has counted. So ten policies in a row need the memory of one.
+/// The caller counts what it keeps of the result.
+pub fn with_temporary_values<T>(work: impl FnOnce() -> T) -> T {
+    let before = counted_bytes();
+    let result = work();
+    release_bytes(counted_bytes().saturating_sub(before));
+    result
+}
+
+fn counted_bytes() -> usize {
+    let reserved =
+        CURRENT.with_borrow(|running| running.as_ref().map_or(0, |running| running.reserved_bytes));
+    reserved.saturating_add(GRANULE).saturating_sub(BYTES_LEFT.get())
+}
+
 #[cold]
 fn take_place() {
     STEPS_LEFT.set(u64::MAX);
@@ -134,6 +149,20 @@ mod tests {
         let text: String =
             (0..length).map(|index| if (index * index).count_ones() % 2 == 0 { 'a' } else { 'b' }).collect();
         Regexp::new("[ab]*a[ab]{999}c").is_match(&text).unwrap()
+    }
+
+    #[test]
+    fn temporary_values_share_their_memory_but_not_that_of_kept_values() {
+        let run = |kept: usize| {
+            LongEvaluations::new(0).run(Arc::new(|bytes| bytes <= 4 * GRANULE), || {
+                for _ in 0..10 {
+                    count_bytes(kept);
+                    with_temporary_values(|| count_bytes(3 * GRANULE));
+                }
+            })
+        };
+        assert_eq!(run(0), Ok(()));
+        assert_eq!(run(GRANULE / 2), Err(Shortage::Memory));
     }
 
     #[test]

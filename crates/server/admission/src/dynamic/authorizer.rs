@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use pintle_auth::{Attributes, Decision};
 use pintle_cel::{self as cel, Authorizer, ResourceAttributes};
 use pintle_identity::{User, service_account};
+use pintle_meta::evaluation::with_temporary_values;
 use pintle_meta::{FieldSelector, LabelSelector};
 use std::sync::{Arc, OnceLock};
 
@@ -62,7 +63,7 @@ impl AdmissionContext<'_> {
     /// checks.
     pub(super) async fn with_decisions<T>(&self, evaluate: impl Fn() -> T) -> T {
         loop {
-            let outcome = evaluate();
+            let outcome = with_temporary_values(&evaluate);
             let Some(checks) = self.checks.0.get() else { return outcome };
             let Some(check) = checks.lock().pending.take() else { return outcome };
 
