@@ -44,8 +44,8 @@ impl Closed {
         ))
     }
 
-    /// Runs the last transaction. With it, the members admit the tenant's user again, if that exists.
-    pub(super) async fn finish(self, connection: &mut Connection, txn: Txn) -> Result<(), Failure> {
-        self.write(connection, txn.then(Op::delete(self.key.clone()))).await
+    /// Lets the members admit the tenant's user again, if that exists.
+    pub(super) async fn finish(self, connection: &mut Connection) -> Result<(), Failure> {
+        self.write(connection, Txn::new().then(Op::delete(self.key.clone()))).await
     }
 }

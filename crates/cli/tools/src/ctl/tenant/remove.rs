@@ -44,7 +44,7 @@ pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Re
     revoke_leases(&mut connection, name).await?;
     closed.write(&mut connection, Txn::new()).await?;
     change(&mut connection, Change::Delete(name.into())).await?;
-    closed.finish(&mut connection, Txn::new()).await?;
+    closed.finish(&mut connection).await?;
 
     outln!("Tenant {name} removed. Its certificate would work again for a new tenant with this name,");
     outln!("unless you revoke it with `pintle ctl revoke`. `pintle ctl tenant restore` brings it back.");

@@ -246,7 +246,7 @@ async fn replace(
     }
     change(&mut connection, Change::Put(tenant)).await?;
     grant_access(&mut connection, name).await?;
-    closed.finish(&mut connection, Txn::new()).await?;
+    closed.finish(&mut connection).await?;
     outln!("Tenant {name} restored; keys changed: {count}. Restart its controllers and schedulers.");
     Ok(())
 }

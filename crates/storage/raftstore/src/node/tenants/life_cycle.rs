@@ -66,10 +66,12 @@ impl Node {
         rights.changed(Change::PutTenant(tenant.clone()))?;
 
         match rights.tenant(tenant.name.as_bytes()) {
-            Some(known) => tenant.oldest_revision = tenant.oldest_revision.max(known.oldest_revision),
-            None => self.begin_tenancy(&mut tenant).await?,
+            Some(known) => {
+                tenant.oldest_revision = tenant.oldest_revision.max(known.oldest_revision);
+                self.change_rights(Change::PutTenant(tenant)).await
+            }
+            None => self.begin_tenancy(tenant).await,
         }
-        self.change_rights(Change::PutTenant(tenant)).await
     }
 
     /// Adds a user. If a tenant has or had its name, the user may be a new owner: Kamaji deletes and adds only users and roles.
@@ -79,32 +81,29 @@ impl Node {
         let known = rights.tenant(user.name.as_bytes());
         let was_tenant = self.store().with_state(|state| state.has_key(removed_key(&user.name)));
         if rights.user(&user.name).is_none() && (known.is_some() || was_tenant) {
-            let mut tenant =
-                known.cloned().unwrap_or(Tenant { name: user.name.clone(), ..Tenant::default() });
-            self.begin_tenancy(&mut tenant).await?;
-            self.change_rights(Change::PutTenant(tenant)).await?;
+            let tenant = known.cloned().unwrap_or(Tenant { name: user.name.clone(), ..Tenant::default() });
+            self.begin_tenancy(tenant).await?;
         }
         self.change_rights(Change::AddUser(user)).await
     }
 
-    /// The history of a tenant begins with its oldest key, or now if it has none.
-    async fn begin_tenancy(&self, tenant: &mut Tenant) -> Result<()> {
-        let name = &tenant.name;
+    /// Stores a new tenant. Its history begins with its oldest key, or now if it has none.
+    async fn begin_tenancy(&self, mut tenant: Tenant) -> Result<()> {
+        let name = &tenant.name.clone();
         let exists = |key: Bytes| self.store().with_state(|state| state.has_key(key));
         if exists(closed_key(name)) {
             // The restore that has closed it sets the revisions.
-            return Ok(());
+            return self.change_rights(Change::PutTenant(tenant)).await;
         }
         let is_removed = exists(removed_key(name)) && self.rights().user(name).is_none();
         if is_removed && self.inner.accounts.unknown_clients.contains(name) {
             return Err(NodeError::RemovedTenantInUse);
         }
 
-        // These writes also make a new revision. The last one may be the deletion of an earlier tenant's keys, whose
+        // This write only makes a new revision. The last one may be the deletion of an earlier tenant's keys, whose
         // events have the previous values.
-        self.put(PutRequest { key: removed_key(name), ..PutRequest::default() }).await?;
-        self.delete_range(DeleteRangeRequest { key: removed_key(name), ..DeleteRangeRequest::default() })
-            .await?;
+        let ignore_value = exists(removed_key(name));
+        self.put(PutRequest { key: removed_key(name), ignore_value, ..PutRequest::default() }).await?;
 
         let (start, end) = KeyRange::prefix(format!("/{name}/")).to_etcd();
         let first_revision = move |state: &State| {
@@ -114,6 +113,11 @@ impl Node {
         let first = self.run_blocking(move |store| store.with_state(first_revision)).await?;
         tenant.created_revision = tenant.created_revision.max(first);
         tenant.oldest_revision = tenant.oldest_revision.max(first);
+        self.change_rights(Change::PutTenant(tenant)).await?;
+
+        // Last, so that the record of a removal still guards the name after a failure.
+        self.delete_range(DeleteRangeRequest { key: removed_key(name), ..DeleteRangeRequest::default() })
+            .await?;
         Ok(())
     }
 }
