@@ -8,8 +8,9 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 /// Time without activity after which a process is idle.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
-/// The ticks of an idle process are put off until the next multiple of this. Each wakes several threads.
-const IDLE_PERIOD: Duration = Duration::from_secs(2);
+/// The ticks of an idle process are put off until the next multiple of this. Each wakes several threads. It divides
+/// five seconds, so that the longer periods stay exact.
+const IDLE_PERIOD: Duration = Duration::from_millis(2500);
 
 /// Only an API server sets it. Tests and simulations don't, because each of their runtimes has its own clock.
 static CLOCK: OnceLock<Clock> = OnceLock::new();
@@ -55,7 +56,7 @@ pub fn note_activity() {
     }
 }
 
-/// Waits for the next multiple of `period`, which is a number of seconds. An idle process may wait a second longer.
+/// Waits for the next multiple of `period`, which is a number of seconds. An idle process may wait up to two seconds longer.
 pub fn next_tick(period: Duration) -> Sleep {
     sleep_until(tick_after(Instant::now(), period))
 }
@@ -86,7 +87,7 @@ mod tests {
         tokio::time::advance(Duration::from_millis(300)).await;
         assert_eq!(next(), [1, 2, 5].map(Duration::from_secs));
         tokio::time::advance(IDLE_AFTER).await;
-        assert_eq!(next(), [12, 12, 16].map(Duration::from_secs));
+        assert_eq!(next(), [12_500, 12_500, 15_000].map(Duration::from_millis));
         clock.is_active.store(true, Ordering::Relaxed);
         assert_eq!(next(), [11, 12, 15].map(Duration::from_secs));
     }
