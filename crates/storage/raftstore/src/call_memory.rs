@@ -1,5 +1,5 @@
-//! Memory of a client's call. Each client has two flows, for small and for large calls: an API server sends
-//! the Leases and health checks of all its users on the connection that also carries a flood of large writes.
+//! Memory of a client's call. Each client has flows for small calls, large calls and large events: an API server sends
+//! the Leases, health checks and watches of all its users on the connection that also carries a flood of large writes.
 
 use crate::node::Node;
 use crate::node::tenants::Limit;
@@ -54,6 +54,7 @@ impl Client {
 pub(crate) struct ClientFlows {
     pub(crate) small: Arc<Flow>,
     large: Arc<Flow>,
+    events: Arc<Flow>,
     /// The user of its certificate, if that lacks the role `root`.
     restricted: Option<Node>,
 }
@@ -61,7 +62,12 @@ pub(crate) struct ClientFlows {
 impl ClientFlows {
     fn new(client: &str, restricted: Option<Node>) -> ClientFlows {
         let flow = |name| Arc::new(Flow::new(name, "", client, false, 0));
-        ClientFlows { small: flow("small calls"), large: flow("large calls"), restricted }
+        ClientFlows {
+            small: flow("small calls"),
+            large: flow("large calls"),
+            events: flow("large events"),
+            restricted,
+        }
     }
 }
 
@@ -126,6 +132,18 @@ impl CallMemory {
         if CallMemory::is_large(bytes) { self.admit(Part::Values, bytes, usize::MAX) } else { Ok(()) }
     }
 
+    /// Reserves the buffer of a watch stream for a message of this size in bytes.
+    ///
+    /// # Errors
+    /// As [`reserve`](Self::reserve).
+    pub(crate) fn reserve_events(&self, bytes: usize) -> Result<(), NoMemory> {
+        if !CallMemory::is_large(bytes) || bytes <= self.memory.reserved(Part::Response) {
+            return self.reserve(Part::Response, bytes);
+        }
+        self.check_share(&self.flows.events, self.share_for_events())?;
+        self.memory.admit(&self.flows.events, Part::Response, bytes)
+    }
+
     /// Raises a part to at least `bytes`, in the flow for calls of that size.
     ///
     /// # Errors
@@ -158,9 +176,16 @@ impl CallMemory {
         self.memory.budget().nominal_limit() / USER_SHARE
     }
 
+    /// Watches get less than other calls. They resume without a loss, and closing some of them makes no room for other
+    /// tenants, because the remaining ones fill the share again.
+    fn share_for_events(&self) -> usize {
+        self.share() / 3
+    }
+
     /// Whether the client should give up large buffers that it does not need.
     pub(crate) fn is_tight(&self) -> bool {
-        let holds_much = self.flows.restricted.is_some() && self.flows.large.memory.held() > self.share() / 2;
+        let holds_much =
+            self.flows.restricted.is_some() && self.flows.events.memory.held() > self.share_for_events() / 2;
         holds_much || self.memory.budget().is_tight()
     }
 

@@ -282,6 +282,14 @@ impl MemoryBudget {
         self.open_connections().iter().map(|connection| connection.allocated()).sum()
     }
 
+    /// The flow that holds most, of those with an open connection.
+    pub(super) fn heaviest_flow(&self) -> Option<Arc<Flow>> {
+        self.open_connections()
+            .iter()
+            .map(|connection| connection.flow())
+            .max_by_key(|flow| flow.memory.held())
+    }
+
     /// Closes connections of the heaviest flows if memory is short. Returns the heaviest flow that lost one.
     pub(super) fn reclaim(&self) -> Option<Arc<Flow>> {
         let capacity = self.capacity();

@@ -126,14 +126,18 @@ impl MemoryMonitor {
         if let Some(flow) = rejected
             && self.rejection_log.allows()
         {
+            // One large request of a modest flow can be rejected, too.
+            let heaviest = self.budget.heaviest_flow().unwrap_or_else(|| Arc::clone(&flow));
             tracing::warn!(
                 flow_schema = flow.schema.as_str(),
                 flow = flow.distinguisher.as_str(),
                 flow_bytes = flow.memory.held(),
+                heaviest_flow = heaviest.distinguisher.as_str(),
+                heaviest_flow_bytes = heaviest.memory.held(),
                 budget_bytes = self.budget.capacity(),
                 process_bytes = in_use,
                 limit_bytes = limit,
-                "memory budget is used up; rejecting requests of the heaviest flows"
+                "memory budget is used up; rejecting requests"
             );
         }
 

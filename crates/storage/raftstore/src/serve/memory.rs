@@ -94,7 +94,7 @@ impl ChargedCall {
     fn reserve_reply(&self, bytes: usize) -> Result<(), Status> {
         match self.kind {
             _ if bytes <= SMALL_MESSAGE => Ok(()),
-            Kind::Watch => self.call.reserve(Part::Response, bytes).map_err(no_memory_for_response),
+            Kind::Watch => self.call.reserve_events(bytes).map_err(no_memory_for_response),
             Kind::Kv | Kind::Other => self.call.grow(Part::Response, bytes),
         }
     }
