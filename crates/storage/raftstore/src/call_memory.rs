@@ -137,6 +137,11 @@ impl CallMemory {
     /// # Errors
     /// As [`reserve`](Self::reserve).
     pub(crate) fn reserve_events(&self, bytes: usize) -> Result<(), NoMemory> {
+        if self.holds_many_events() {
+            // A frozen API server must not keep the share from the other API servers of its tenant.
+            self.flows.events.memory.note_shortage();
+            self.flows.small.memory.note_shortage();
+        }
         if !CallMemory::is_large(bytes) || bytes <= self.memory.reserved(Part::Response) {
             return self.reserve(Part::Response, bytes);
         }
@@ -184,9 +189,11 @@ impl CallMemory {
 
     /// Whether the client should give up large buffers that it does not need.
     pub(crate) fn is_tight(&self) -> bool {
-        let holds_much =
-            self.flows.restricted.is_some() && self.flows.events.memory.held() > self.share_for_events() / 2;
-        holds_much || self.memory.budget().is_tight()
+        self.holds_many_events() || self.memory.budget().is_tight()
+    }
+
+    fn holds_many_events(&self) -> bool {
+        self.flows.restricted.is_some() && self.flows.events.memory.held() > self.share_for_events() / 2
     }
 
     /// Raises a part of a call that may have had an effect.
