@@ -236,6 +236,8 @@ async fn replace(
     let changes = differences(&mut connection, name, archived).await?;
     let count = changes.len();
     write(&mut connection, &closed, changes).await?;
+    // The put makes a new revision. The events of the last one have the replaced values, which may be another owner's.
+    closed.write(&mut connection, Txn::new().then(Op::put(removed_key(name), ""))).await?;
     closed.write(&mut connection, Txn::new().then(Op::delete(removed_key(name)))).await?;
 
     let mut tenant = find(&read_rights(&mut connection).await?, name)?.clone();
