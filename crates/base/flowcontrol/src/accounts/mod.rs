@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use table::Table;
 use tokio::task::yield_now;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Number of shards. More threads than this share them.
 const SHARDS: usize = 32;
@@ -71,7 +71,7 @@ impl Accounts {
     /// Ends one interval after the other, for ever.
     pub async fn run(&self) {
         loop {
-            sleep(INTERVAL).await;
+            pintle_retry::next_tick(INTERVAL).await;
             self.collect(None).await;
             self.history.lock().end_interval();
         }

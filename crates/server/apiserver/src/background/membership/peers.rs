@@ -9,13 +9,13 @@ use futures_util::future::join_all;
 use pintle_handlers::Server;
 use pintle_meta::{Status, Str, Value};
 use pintle_resources::{PeerClient, PeerKey, storage_status};
-use pintle_retry::Outage;
+use pintle_retry::{Outage, tick_after};
 use pintle_storage::RangeRequest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// Longest interval between two reads of the keys, and between two requests for the discovery of a peer.
 const SYNC_INTERVAL: Duration = Duration::from_secs(10);
@@ -44,7 +44,8 @@ async fn sync_keys(server: &Server, keys_changed: &Notify) {
                     keys_changed.notify_one();
                 }
                 // Also without an event: the watch may hang, and peers that are gone must be forgotten.
-                let _timed_out = timeout(SYNC_INTERVAL, changes.next(storage)).await;
+                let _timed_out =
+                    timeout_at(tick_after(Instant::now(), SYNC_INTERVAL), changes.next(storage)).await;
             }
             Err(status) => {
                 count_error("lease_list");
