@@ -17,6 +17,7 @@ mod debugging;
 mod deletes;
 mod distributions;
 mod egress;
+mod faults;
 mod feature_gates;
 mod fixtures;
 mod flow_control;

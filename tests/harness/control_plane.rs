@@ -94,6 +94,8 @@ pub struct ControlPlane {
     pub kube_apiserver: Option<PathBuf>,
     /// Further flags of kube-controller-manager and kube-scheduler.
     pub component_flags: &'static [&'static str],
+    /// Environment variables of the API servers.
+    pub apiserver_variables: &'static [(&'static str, &'static str)],
     directory: Directory,
     storage_client: SocketAddr,
     storage_peer: SocketAddr,
@@ -147,6 +149,7 @@ impl ControlPlane {
             pintle: None,
             kube_apiserver: None,
             component_flags: &[],
+            apiserver_variables: &[],
             directory,
             storage_client: free_address().unwrap(),
             storage_peer: free_address().unwrap(),
@@ -195,6 +198,7 @@ impl ControlPlane {
         command.args(APISERVER_FLAGS).arg(format!("--etcd-servers=https://{}", self.storage_client));
         command.args(address_flags(address));
         command.arg("--token-auth-file=tokens.csv").args(flags);
+        command.envs(self.apiserver_variables.iter().copied());
 
         let process = self.spawn(command, &format!("apiserver-{implementation:?}-{}", address.port()));
 

@@ -1,6 +1,7 @@
 //! `pintle apiserver`: starts an API server with the options of the command line.
 
 use crate::child;
+use crate::faults;
 use crate::flags::FlagValues;
 use crate::log_streams;
 use crate::logging;
@@ -19,7 +20,10 @@ use pintle_command::runtime;
 /// If the options are invalid, or the server fails to start.
 pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
     umask::restrict();
-    let (options, warnings) = options::read(values)?;
+    let (mut options, warnings) = options::read(values)?;
+    if let Some(rules) = faults::rules_of_environment()? {
+        faults::enable(&mut options)?.set(rules);
+    }
 
     with_telemetry(options, &warnings, |options| {
         runtime::block_on_multi_thread(async {

@@ -22,7 +22,8 @@ Examples:
   For a suite with DownloadBinaryAssetsVersion 1.35.0 and this directory:
     pintle envtest bin/envtest --kubernetes-version 1.35.0
 
-With PINTLE_CONTROLLERS=true, the server of the tests also deletes namespaces and collects garbage.";
+With PINTLE_CONTROLLERS=true, the server of the tests also deletes namespaces and collects garbage.
+With PINTLE_FAULTS=mixed, it injects the API faults of a real cluster.";
 
 /// The programs that envtest starts, and the commands that replace them.
 const SERVERS: [(&str, &str); 2] = [("kube-apiserver", "apiserver"), ("etcd", "storage")];

@@ -19,6 +19,7 @@ mod child;
 mod cli;
 mod dev;
 mod envtest;
+mod faults;
 mod flags;
 mod log_filter;
 mod log_output;

@@ -44,6 +44,7 @@ pub(crate) async fn serve(
 
     let address = options.bind_address;
     let storage = options.storage.clone();
+    let _report = options.faults.clone().map(crate::faults::announce).transpose()?;
     let config = config(options)?;
     let backend = Backend::open(&storage).await?;
 
@@ -136,6 +137,8 @@ pub(crate) fn config(options: Options) -> Result<Config, Failure> {
         expiry: options.expiry,
         encryption: options.encryption,
         archive: options.archive,
+        copy: options.copy,
+        faults: options.faults,
         authentication: options.authentication,
         authorization: options.authorization,
         audit: options.audit,

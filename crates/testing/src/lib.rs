@@ -20,23 +20,28 @@
 //! Pods.
 //!
 //! [`Server::builder`] installs your CustomResourceDefinitions first, chooses the Kubernetes version, and takes flags
-//! of kube-apiserver.
+//! of kube-apiserver. With `PINTLE_FAULTS=mixed` or [`Builder::faults`], the server injects the API faults of a real cluster.
 
 use pintle::{InProcess, serve_in_process};
 use pintle_apiserver::ShutdownSignals;
+use pintle_faults::{Faults, Rules};
 use pintle_meta::KubernetesVersion;
 use pintle_meta::value::STACK_SIZE;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::thread::JoinHandle;
 use tempfile::TempDir;
+
+pub use pintle_faults::{InvalidRules, Report as FaultReport};
 
 /// Running API server. Dropping it stops it, and removes its objects and files.
 #[derive(Debug)]
 pub struct Server {
     address: SocketAddr,
     kubeconfig: PathBuf,
+    faults: Option<Arc<Faults>>,
     stopping: ShutdownSignals,
     thread: Option<JoinHandle<Result<(), String>>>,
     _directory: TempDir,
@@ -49,6 +54,7 @@ pub struct Builder {
     load: Vec<PathBuf>,
     flags: Vec<String>,
     kubernetes_version: Option<String>,
+    faults: Option<String>,
 }
 
 /// Why a server did not start.
@@ -84,6 +90,25 @@ impl Server {
     pub fn address(&self) -> SocketAddr {
         self.address
     }
+
+    /// Replaces the rules for API faults. The text is that of [`Builder::faults`].
+    ///
+    /// # Errors
+    /// If the rules are invalid. The former ones stay then.
+    ///
+    /// # Panics
+    /// If the server was started without faults.
+    pub fn set_faults(&self, rules: &str) -> Result<(), InvalidRules> {
+        let faults =
+            self.faults.as_ref().expect("start the server with `Server::builder().faults(\"none\")`");
+        faults.set(Rules::of_setting(rules)?);
+        Ok(())
+    }
+
+    /// What was injected so far; `None` if the server was started without faults. The output of a failed test has it, too.
+    pub fn fault_report(&self) -> Option<FaultReport> {
+        self.faults.as_deref().map(Faults::report)
+    }
 }
 
 impl Builder {
@@ -107,10 +132,17 @@ impl Builder {
         self
     }
 
+    /// Injects API faults once the server is ready. `rules` is `mixed`, `mixed:SEED`, `none`, the path of a file, or a text
+    /// such as `rules: [{fault: lostResponse, verbs: [create], count: 1}]`. It replaces the variable `PINTLE_FAULTS`.
+    pub fn faults(mut self, rules: impl Into<String>) -> Builder {
+        self.faults = Some(rules.into());
+        self
+    }
+
     /// Starts the server, and blocks until it is ready.
     ///
     /// # Errors
-    /// If the version, a flag or a manifest is invalid, or the system has no temporary directory, port or thread.
+    /// If the version, a flag, a rule or a manifest is invalid, or the system has no temporary directory, port or thread.
     pub fn start(mut self) -> Result<Server, Error> {
         // The flag alone would only warn, and the test would pass on another version.
         if let Some(text) = &self.kubernetes_version {
@@ -125,14 +157,20 @@ impl Builder {
             directory: directory.path().join("data"),
             load: self.load,
             flags: self.flags,
+            faults: self
+                .faults
+                .as_deref()
+                .map(Rules::of_setting)
+                .transpose()
+                .map_err(|error| Error(error.to_string()))?,
             stopping: stopping.clone(),
         };
 
         let (sender, receiver) = sync_channel(1);
         // The receiver exists until it has got this message.
         let serve = move || {
-            serve_in_process(settings, move |address, kubeconfig| {
-                drop(sender.send((address, kubeconfig.to_owned())))
+            serve_in_process(settings, move |address, kubeconfig, faults| {
+                drop(sender.send((address, kubeconfig.to_owned(), faults)))
             })
         };
         let thread =
@@ -140,8 +178,18 @@ impl Builder {
         let thread = thread.map_err(|error| Error(error.to_string()))?;
 
         match receiver.recv() {
-            Ok((address, kubeconfig)) => {
-                Ok(Server { address, kubeconfig, stopping, thread: Some(thread), _directory: directory })
+            Ok((address, kubeconfig, faults)) => {
+                if faults.is_some() {
+                    print_for_test(format_args!("The API server at {address} injects faults on purpose."));
+                }
+                Ok(Server {
+                    address,
+                    kubeconfig,
+                    faults,
+                    stopping,
+                    thread: Some(thread),
+                    _directory: directory,
+                })
             }
             // The server has dropped the sender without a message.
             Err(_) => match thread.join() {
@@ -161,5 +209,16 @@ impl Drop for Server {
             // A panic of the server is printed already, and storage in memory has no errors.
             drop(thread.join());
         }
+        if let Some(report) = self.fault_report() {
+            print_for_test(report);
+        }
     }
+}
+
+#[expect(
+    clippy::print_stderr,
+    reason = "the test harness captures only this macro, and shows it if the test fails"
+)]
+fn print_for_test(text: impl std::fmt::Display) {
+    eprintln!("{text}");
 }

@@ -53,3 +53,16 @@ async fn each_server_has_its_own_kubernetes_version() {
     let error = Server::builder().kubernetes_version("1.20").start().unwrap_err().to_string();
     assert!(error.contains("expected one of 1.34"), "{error}");
 }
+
+#[tokio::test]
+async fn faults_can_be_changed_and_are_reported() {
+    let server = pintle_testing::Server::builder().faults("rules: [{fault: serverError}]").start().unwrap();
+    let kubeconfig = kube::config::Kubeconfig::read_from(server.kubeconfig()).unwrap();
+    let pods = kube::Api::<k8s_openapi::api::core::v1::Pod>::all(kube::Client::try_from(kubeconfig).unwrap());
+
+    assert!(server.set_faults("rules: [{fault: typo}]").is_err());
+    assert!(pods.list(&Default::default()).await.is_err());
+    server.set_faults("none").unwrap();
+    assert!(pods.list(&Default::default()).await.is_ok());
+    assert_eq!(server.fault_report().unwrap().injections[0].request.resource, "pods");
+}

@@ -32,7 +32,8 @@ macro_rules! page_tests {
 
 page_tests!(programs: opentofu storage_migrator traefik);
 page_tests!(pages:
-    readme development_server testing_operators admission audit authentication authorization encryption revocation
+    readme development_server testing_operators api_faults cluster_copy
+    admission audit authentication authorization encryption revocation
     archive backup disk_damage etcd_migration flow_control high_availability history history_on_kube_apiserver
     logs_and_traces monitoring storage storage_cluster top_and_trace troubleshooting
 );

@@ -51,6 +51,22 @@ testing_operators:
   setup: [*project]
   skip: {cargo tests: "`cargo tests --all` runs the example"}
 
+api_faults:
+  page: docs/start/api-faults.md
+  replace: {go test ./...: "sh -c '$KUBEBUILDER_ASSETS/kube-apiserver --version'"}
+  files: {rules.yaml: "seed: 7"}
+
+cluster_copy:
+  page: docs/start/cluster-copy.md
+  replace: {"--at 03:00": --at "$moment"}
+  setup:
+  - pintle dev
+  - kubectl create configmap prices
+  - (cd .pintle/storage && pintle ctl --endpoints "unix://$PWD/etcd.sock" snapshot save ../../snapshot.db) && gzip snapshot.db
+  - sleep 3 && moment=$(date -u +%FT%T.%3NZ) && kubectl delete configmap prices
+  - ln -s .pintle/storage-archive archive && cp .pintle/pki/archive.key .
+  check: [kubectl get clusterrole/cluster-admin configmap/prices]
+
 admission:
   page: docs/guides/admission.md
   files: {admission.yaml: "kind: AdmissionConfiguration"}

@@ -25,8 +25,8 @@ const COMMAND_MAX: Duration = Duration::from_secs(120);
 
 /// How commands reach an archive.
 pub(crate) struct Archive {
-    url: String,
-    key_file: PathBuf,
+    pub(crate) url: String,
+    pub(crate) key_file: PathBuf,
     /// The whole environment of the commands, so that they never find other credentials.
     variables: Vec<(&'static str, String)>,
 }
@@ -58,7 +58,7 @@ impl Archive {
     }
 
     /// Waits until the archive has a revision. Returns the spans of its status.
-    async fn until(&self, revision: u64) -> Vec<serde_json::Value> {
+    pub(crate) async fn until(&self, revision: u64) -> Vec<serde_json::Value> {
         eventually!(every = Duration::from_millis(200), {
             let status = self.ctl(&["archive", "status", &self.url, "-w", "json"]).await;
             if status.code != Some(0) {

@@ -3,8 +3,10 @@
 
 mod checks;
 mod controllers;
+mod copy;
 mod elections;
 mod etcd;
+mod faults;
 mod kube_apiserver;
 mod runbook;
 

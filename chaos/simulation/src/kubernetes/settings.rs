@@ -149,6 +149,8 @@ pub(super) fn defaults(directory: &Path) -> Config {
         expiry: Default::default(),
         encryption: Default::default(),
         archive: None,
+        copy: None,
+        faults: None,
         storage_in_process: false,
         compaction_interval: Duration::from_secs(300),
         storage_size_interval: Duration::from_secs(30),

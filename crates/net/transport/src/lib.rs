@@ -14,8 +14,8 @@ mod webhook_client;
 
 pub use grpc::{GrpcClient, code_name};
 pub use http_client::{
-    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, SendError,
-    UnreadableBody, authority, clean_path, innermost_error, is_proxyable,
+    AllowedAddresses, AllowedHost, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver,
+    SendError, UnreadableBody, authority, clean_path, innermost_error, is_proxyable,
 };
 pub use kubeconfig::{
     ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError, KubeconfigUsers,

@@ -1,10 +1,12 @@
 //! Settings of connections: those from clients, those to kubelets, and the egress selector, which names the proxy
 //! through which the server reaches each network (KEP-1281).
 
+use crate::AllowedHost;
 use pintle_tls::ClientTls;
 use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::DuplexStream;
 
@@ -83,6 +85,8 @@ pub enum Egress {
     /// Without a proxy.
     #[default]
     Direct,
+    /// Without a proxy, and only to these hosts. It is the egress of the copy of a cluster.
+    Only(Arc<[AllowedHost]>),
     /// Through HTTP CONNECT to a proxy on a TCP port.
     ConnectOverTcp(TcpProxy),
     /// Through HTTP CONNECT to a proxy on this Unix socket.

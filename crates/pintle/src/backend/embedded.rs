@@ -30,8 +30,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Defaults of etcd's `--name`, `--initial-advertise-peer-urls` and `--initial-cluster-token`.
-const NAME: &str = "default";
-const PEER_URL: &str = "http://localhost:2380";
+pub(crate) const NAME: &str = "default";
+pub(crate) const PEER_URL: &str = "http://localhost:2380";
 const TOKEN: &str = "etcd-cluster";
 
 /// Short election timeout, because no other member can win. A single member sends no heartbeats.

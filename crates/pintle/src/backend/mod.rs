@@ -8,7 +8,7 @@
 //! The API server does not know which one it uses. The clusters of `--etcd-servers-overrides` always have a
 //! client.
 
-mod embedded;
+pub(crate) mod embedded;
 pub(crate) mod kine;
 
 use crate::options::{StorageBackend, StorageOptions};

@@ -1,5 +1,6 @@
 //! Flags that all API servers of `pintle dev` have, independent of their storage.
 
+use super::copy::ClusterCopy;
 use super::credentials::{Credentials, FRONT_PROXY};
 use super::{DevArgs, Prepared, audit, file_flag, reachable};
 use pintle_command::failure::Failure;
@@ -9,9 +10,15 @@ impl Prepared<'_> {
     /// Flags of the API server on `port`, including those of the user. `audit_log` is used with `--audit`.
     pub(super) fn apiserver_flags(&self, port: u16, audit_log: &Path) -> Result<Vec<String>, Failure> {
         let mut flags = settings(self.args, port);
+        flags.extend(match &self.copy {
+            Some(copy) => copy.flags(&self.args.copy),
+            None => controller_flags(self.args),
+        });
         flags.extend(credential_flags(&self.credentials)?);
 
-        if let Some(version) = self.args.kubernetes_version {
+        if let Some(version) =
+            self.args.kubernetes_version.or(self.copy.as_ref().and_then(ClusterCopy::version))
+        {
             flags.push(format!("--emulated-version={version}"));
         }
         if self.args.front_proxy {
@@ -30,18 +37,22 @@ impl Prepared<'_> {
 }
 
 fn settings(args: &DevArgs, port: u16) -> Vec<String> {
-    let advertised = reachable(args.bind_address);
-    // Pods can't reach a loopback address.
-    let reconciler = if advertised.is_loopback() { "none" } else { "lease" };
-
     vec![
         format!("--v={}", args.v),
         format!("--bind-address={}", args.bind_address),
-        format!("--endpoint-reconciler-type={reconciler}"),
-        format!("--advertise-address={advertised}"),
+        format!("--advertise-address={}", reachable(args.bind_address)),
         format!("--secure-port={port}"),
         "--authorization-mode=Node,RBAC".to_owned(),
         "--allow-privileged=true".to_owned(),
+    ]
+}
+
+fn controller_flags(args: &DevArgs) -> Vec<String> {
+    // Pods can't reach a loopback address.
+    let reconciler = if reachable(args.bind_address).is_loopback() { "none" } else { "lease" };
+
+    vec![
+        format!("--endpoint-reconciler-type={reconciler}"),
         format!("--controllers={}", !args.no_controllers),
         // The controllers include these two. Without them, the roles admin, edit and view are empty, and pods
         // are rejected.

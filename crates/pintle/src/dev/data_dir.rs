@@ -18,6 +18,7 @@ const STORAGE_DIRECTORY: &str = "storage";
 /// Not `archive`, which a user may have there: `--reset` deletes it.
 const ARCHIVE_DIRECTORY: &str = "storage-archive";
 const CLUSTER_DIRECTORY: &str = "cluster";
+const COPY_DIRECTORY: &str = "copied-cluster";
 
 /// Locked data directory.
 #[derive(Debug)]
@@ -65,6 +66,36 @@ impl DataDir {
     pub(super) fn reset(&self, is_cluster: bool) -> Result<(), Failure> {
         self.remove(&self.archive(is_cluster))?;
         self.remove(&if is_cluster { self.cluster() } else { self.storage() })
+    }
+
+    /// Lets `fill` write the copy of a cluster. The copy appears only when it is complete.
+    ///
+    /// # Errors
+    /// That of `fill`, or of the file system.
+    pub(super) fn create_copy(&self, fill: impl FnOnce(&Path) -> Result<(), Failure>) -> Result<(), Failure> {
+        let unfinished = self.copy().with_extension("unfinished");
+        self.remove(&unfinished)?;
+        make_directory(&unfinished, HELP)?;
+
+        if let Err(failure) = fill(&unfinished) {
+            self.remove(&unfinished)?;
+            return Err(failure);
+        }
+        let renamed =
+            std::fs::rename(&unfinished, self.copy()).and_then(|()| File::open(&self.path)?.sync_all());
+        renamed.map_err(|error| Failure::file(&self.copy(), &error, HELP))
+    }
+
+    /// A directory with the objects or keys of an earlier start.
+    pub(super) fn first_in_use(&self) -> Option<PathBuf> {
+        [self.copy(), self.storage(), self.cluster(), self.archive(false), self.pki()]
+            .into_iter()
+            .find(|path| has_content(path))
+    }
+
+    /// Directory of the copy of a cluster.
+    pub(super) fn copy(&self) -> PathBuf {
+        self.path.join(COPY_DIRECTORY)
     }
 
     fn remove(&self, path: &Path) -> Result<(), Failure> {

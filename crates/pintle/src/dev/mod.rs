@@ -5,6 +5,7 @@ mod apiserver_flags;
 mod archive;
 mod audit;
 mod cluster;
+mod copy;
 mod credentials;
 mod data_dir;
 mod greeting;
@@ -15,6 +16,7 @@ mod users;
 mod web_page;
 
 use crate::apiserver;
+use crate::faults;
 use crate::flags::FlagValues;
 use crate::logging;
 use crate::options::{self, LogOptions, Options};
@@ -22,6 +24,7 @@ use crate::restart;
 use crate::server;
 use crate::shutdown::ShutdownListener;
 use crate::umask;
+use copy::{ClusterCopy, CopyArgs};
 use credentials::Credentials;
 use data_dir::DataDir;
 use pintle_apiserver::ShutdownSignals;
@@ -30,6 +33,7 @@ use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{self, Renewal};
 use pintle_command::runtime;
+use pintle_faults::Rules;
 use pintle_meta::KubernetesVersion;
 use pintle_tools::load::{self, Existing};
 use pintle_tools::manifests::{self, Manifest};
@@ -54,6 +58,10 @@ Examples:
   pintle dev --in-memory --kubernetes-version 1.34
 
   pintle dev --audit -- --enable-admission-plugins=AlwaysPullImages
+
+  pintle dev --from etcd-snapshot.db --data-dir last-night
+
+  pintle dev --in-memory --faults mixed
 
   pintle dev --nodes 3 --apiservers 2
   kill -9 PID        # any process in the printed table: the others continue
@@ -140,6 +148,12 @@ pub(crate) struct DevArgs {
     /// Log level verbosity: up to 2 for operators, 3 to 5 for debugging, 6 and more for traces
     #[arg(short, value_name = "LEVEL", default_value_t = 0)]
     v: u8,
+    /// Inject API faults, to test controllers: mixed, mixed:SEED, a file with rules, or none until /debug/faults gets
+    /// some [env: PINTLE_FAULTS]
+    #[arg(long, value_name = "RULES", value_parser = Rules::of_setting)]
+    faults: Option<Rules>,
+    #[command(flatten)]
+    copy: CopyArgs,
     /// Flags of `pintle apiserver` for each API server; they replace those that `pintle dev` sets
     #[arg(last = true, value_name = "FLAG")]
     apiserver_flags: Vec<String>,
@@ -208,8 +222,17 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
     };
     let details = prepared.greeting_details(&directory.audit_log());
     let version = options.feature_gates.version();
-    let greet = |address, kubeconfig: &Path| {
-        greeting::print(&greeting::greeting(version, address, kubeconfig, &details, storage.as_deref()));
+    let shown_options = options.clone();
+    let greet = async |address, kubeconfig: &Path| {
+        greeting::print(&match &prepared.copy {
+            Some(copy) => {
+                let contents = pintle_tools::ctl::copy::describe(kubeconfig).await;
+                let contents =
+                    contents.unwrap_or_else(|error| format!("The copy can't be described: {error}\n"));
+                copy.greeting(&shown_options, address, kubeconfig, &(contents + &details))
+            }
+            None => greeting::greeting(version, address, kubeconfig, &details, storage.as_deref()),
+        });
     };
 
     runtime::block_on_multi_thread(async {
@@ -226,6 +249,8 @@ struct Prepared<'a> {
     directory: DataDir,
     credentials: Credentials,
     manifests: Vec<Manifest>,
+    copy: Option<ClusterCopy>,
+    faults: Option<Rules>,
 }
 
 impl Prepared<'_> {
@@ -242,8 +267,18 @@ impl Prepared<'_> {
         if let Some(path) = &args.kubeconfig {
             kubeconfig::check_replaceable(path)?;
         }
+        let faults = match &args.faults {
+            Some(rules) => Some(rules.clone()),
+            None => faults::rules_of_environment()?,
+        };
+        if faults.is_some() && args.cluster().is_some() {
+            let message = "only a single server injects API faults\n\
+                           help: leave out --nodes, --apiservers and --second-storage, or --faults and PINTLE_FAULTS";
+            return Err(Failure::Usage(message.to_owned()));
+        }
 
         let directory = DataDir::lock(&args.data_dir)?;
+        let copy = ClusterCopy::open(args, &user_flags, &directory)?;
         let addresses = vec![
             Ipv4Addr::LOCALHOST.into(),
             Ipv6Addr::LOCALHOST.into(),
@@ -256,13 +291,15 @@ impl Prepared<'_> {
             audit::write_policy(&directory)?;
         }
 
-        Ok(Prepared { args, user_flags, directory, credentials, manifests })
+        Ok(Prepared { args, user_flags, directory, credentials, manifests, copy, faults })
     }
 
     /// Options of the single server, and the warnings about its flags. `appended` flags extend its lists.
     fn options(&self, appended: &[String]) -> Result<(Options, Vec<String>), Failure> {
         let storage = if self.user_flags.has("etcd-servers") {
             None
+        } else if self.copy.is_some() {
+            Some(file_flag("embedded-storage", &ClusterCopy::storage(&self.directory))?)
         } else if self.args.in_memory {
             Some("--embedded-storage=memory".to_owned())
         } else {
@@ -271,13 +308,26 @@ impl Prepared<'_> {
         let flags = self.apiserver_flags(self.args.port, &self.directory.audit_log())?;
 
         let words: Vec<&str> = flags.iter().chain(&storage).chain(appended).map(String::as_str).collect();
-        Ok(options::read(&FlagValues::from_words(&words)?)?)
+        let (mut options, warnings) = options::read(&FlagValues::from_words(&words)?)?;
+        if let Some(copy) = &self.copy {
+            copy.isolate(&self.args.copy, &mut options);
+        }
+        if self.faults.is_some() {
+            faults::enable(&mut options)?;
+        }
+        Ok((options, warnings))
     }
 
     /// Lines of the greeting about the users, the web page and the audit log.
     fn greeting_details(&self, audit_log: &Path) -> String {
-        let mut details = greeting::OWN_COMMANDS.to_owned();
-        details += &greeting::users(&self.directory);
+        let mut details = String::new();
+        if self.copy.is_none() {
+            details += greeting::OWN_COMMANDS;
+            details += &greeting::users(&self.directory);
+        }
+        if self.faults.is_some() {
+            details += "\nThis server injects API faults. `kubectl get --raw /debug/faults` lists them.\n";
+        }
         // The token of the page is in the generated token file.
         if !self.user_flags.has("token-auth-file") {
             details += &greeting::web_page(&self.directory);
@@ -337,7 +387,7 @@ async fn serve(
     prepared: &Prepared<'_>,
     options: Options,
     stopping: ShutdownSignals,
-    ready: impl FnOnce(SocketAddr, &Path),
+    ready: impl AsyncFnOnce(SocketAddr, &Path),
 ) -> Result<(), Failure> {
     let archive = prepared.archive(&prepared.directory.archive(false))?;
     let archiving = move |storage, stop| archive::run(archive, storage, stop);
@@ -349,6 +399,7 @@ async fn serve(
         let _ = sender.send(SocketAddr::new(reachable(address.ip()), address.port()));
     };
 
+    let faults = options.faults.clone().zip(prepared.faults.clone());
     let completing = async {
         // The sender is dropped if the server does not start.
         let Ok(address) = receiver.await else { return Ok(()) };
@@ -356,8 +407,12 @@ async fn serve(
         let completed = stopped.run_until_cancelled(prepared.complete(&servers)).await;
         // The server must not go on if its start can't be completed.
         let kubeconfig = completed.transpose().inspect_err(|_| stopped.cancel())?;
+        // Only now, so that the roles and the manifests meet no fault.
+        if let Some((faults, rules)) = faults {
+            faults.set(rules);
+        }
         if let Some(kubeconfig) = kubeconfig {
-            ready(address, &kubeconfig);
+            ready(address, &kubeconfig).await;
         }
         Ok(())
     };

@@ -66,6 +66,8 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         storage: storage::read(flags, &mut errors, &mut warnings),
         encryption: encryption::read(flags, &mut warnings),
         archive: errors.take(archive(flags)),
+        copy: None,
+        faults: None,
         log: log::read(flags, &mut errors),
         tracing: tracing_config::read(flags, &mut errors, &mut warnings),
     };

@@ -88,6 +88,10 @@ pub(crate) struct Options {
     pub(crate) encryption: pintle_config::EncryptionConfig,
     /// The archive that requests for history read.
     pub(crate) archive: Option<pintle_config::ArchiveConfig>,
+    /// Only `pintle dev` sets it.
+    pub(crate) copy: Option<pintle_config::CopyConfig>,
+    /// No flag sets it: see [`crate::faults`].
+    pub(crate) faults: Option<std::sync::Arc<pintle_faults::Faults>>,
     /// Format, verbosity and streams of the log.
     pub(crate) log: LogOptions,
     /// Export of spans; `None` if tracing is off.

@@ -119,10 +119,11 @@ impl Source {
                 visit_pages(client, runtime, RangeRequest::new(range), visit)
             }
             Source::Snapshot(keys) => {
-                let visited = keys.visit(&mut |key, value| {
-                    if range.contains(key) {
-                        visit(key, value);
+                let visited = keys.visit(&mut |record| {
+                    if range.contains(&record.key) {
+                        visit(&record.key, &record.value);
                     }
+                    Ok(())
                 });
                 visited.map_err(|error| error.to_string())
             }

@@ -8,12 +8,12 @@ mod settings;
 pub use api_enablement::{RuntimeConfig, RuntimeConfigKeyError};
 pub use pintle_catalog::feature_gates::{FeatureGates, Gate, GateFlag, default_gates};
 pub use settings::{
-    AdmissionConfig, AggregationConfig, ArchiveConfig, AuditConfig, AuditDelivery, AuditLogConfig, AuditMode,
-    AuditThrottle, AuditTruncate, AuditWebhookConfig, AuthenticationConfig, AuthorizationConfig,
-    AuthorizationMode, AuthorizationWebhookConfig, Build, Cidr, ConcurrencyConfig, Config, ConfigurationKind,
-    Connecting, Connections, ControllersConfig, DeletionConfig, Egress, EgressSelector, EncryptionConfig,
-    EndpointReconciler, ExpiryConfig, FailurePolicy, FrontProxyConfig, KubeletClient, LeaseTimes,
-    MembershipConfig, NamedCertificate, Network, OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs,
-    TcpProxy, TlsFiles, TlsVersion, TokenWebhookConfig, after_json_object, check_single_document,
-    read_egress_selector, warn_ignored,
+    AdmissionConfig, AggregationConfig, AllowedHost, ArchiveConfig, AuditConfig, AuditDelivery,
+    AuditLogConfig, AuditMode, AuditThrottle, AuditTruncate, AuditWebhookConfig, AuthenticationConfig,
+    AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, Build, Cidr, ConcurrencyConfig,
+    Config, ConfigurationKind, Connecting, Connections, ControllersConfig, CopiedHistory, CopyConfig,
+    DeletionConfig, Egress, EgressSelector, EncryptionConfig, EndpointReconciler, ExpiryConfig,
+    FailurePolicy, FrontProxyConfig, KubeletClient, LeaseTimes, MembershipConfig, NamedCertificate, Network,
+    OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs, TcpProxy, TlsFiles, TlsVersion,
+    TokenWebhookConfig, after_json_object, check_single_document, read_egress_selector, warn_ignored,
 };

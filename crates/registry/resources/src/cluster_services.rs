@@ -189,6 +189,20 @@ impl ClusterServices {
         WebhookClient::new(kubeconfig).map_err(ClientConfigError::Client)
     }
 
+    /// The host and port in a `clientConfig` or in the `spec` of an APIService, if this is a copy that may not connect to it.
+    pub fn refused_address(&self, config: &Value) -> Option<String> {
+        let (network, host, port) = match ServicePort::of(&config["service"]) {
+            Some(service) => (Network::Cluster, service.host(), service.port),
+            None => {
+                let url: Uri = Url::parse(config.text_at(&["url"])).ok()?.host.parse().ok()?;
+                let host = url.host()?.trim_matches(['[', ']']).to_owned();
+                (Network::ControlPlane, host, url.port_u16().unwrap_or(443))
+            }
+        };
+        let is_refused = self.egress.to(network).permit(&host, port).is_err();
+        is_refused.then(|| pintle_transport::authority(&host, &port.to_string()))
+    }
+
     /// Reads the Service from the watch cache; `None` only if storage lacks it, too.
     ///
     /// # Errors

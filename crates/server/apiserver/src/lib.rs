@@ -13,6 +13,6 @@ mod run;
 
 pub use run::{OidcError, ServeConnections, StartError, run, run_without_port};
 
-pub use inspect::{InspectedValue, ValueInspector, ValueRemark, VersionChange};
+pub use inspect::{InspectedValue, OriginalSettings, ValueInspector, ValueRemark, VersionChange};
 
 pub use pintle_handlers::ShutdownSignals;

@@ -114,6 +114,8 @@ fn config() -> Config {
         storage_in_process: true,
         encryption: Default::default(),
         archive: None,
+        copy: None,
+        faults: None,
         compaction_interval: Duration::ZERO,
         storage_size_interval: Duration::ZERO,
         object_count_interval: Duration::ZERO,

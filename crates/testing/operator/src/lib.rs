@@ -43,8 +43,9 @@ pub async fn run(client: Client) {
     }
 }
 
-async fn reconcile(greeting: Arc<Greeting>, client: Arc<Client>) -> kube::Result<Action> {
-    let config_map = ConfigMap {
+/// The ConfigMap that belongs to a greeting.
+pub fn config_map(greeting: &Greeting) -> ConfigMap {
+    ConfigMap {
         metadata: ObjectMeta {
             name: Some(greeting.name_any()),
             // With an owner, the garbage collector deletes the ConfigMap after the greeting.
@@ -53,11 +54,18 @@ async fn reconcile(greeting: Arc<Greeting>, client: Arc<Client>) -> kube::Result
         },
         data: Some([("text".to_owned(), format!("Hello, {}!", greeting.spec.name))].into()),
         ..ConfigMap::default()
-    };
+    }
+}
 
+/// Makes the ConfigMap of one greeting what it should be. Repeating that does no harm.
+///
+/// # Errors
+/// If the request fails. It may have had its effect nevertheless.
+pub async fn reconcile(greeting: Arc<Greeting>, client: Arc<Client>) -> kube::Result<Action> {
     let namespace = greeting.namespace().unwrap_or_default();
     let config_maps = Api::<ConfigMap>::namespaced(Client::clone(&client), &namespace);
     let params = PatchParams::apply("greeting-operator").force();
-    config_maps.patch(&greeting.name_any(), &params, &Patch::Apply(config_map)).await?;
-    Ok(Action::await_change())
+    config_maps.patch(&greeting.name_any(), &params, &Patch::Apply(config_map(&greeting))).await?;
+    // When a watch expires, kube-rs lists the ConfigMaps again, but does not report those that were deleted meanwhile.
+    Ok(Action::requeue(Duration::from_secs(10)))
 }

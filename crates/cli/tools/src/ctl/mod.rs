@@ -16,6 +16,7 @@ mod auth_args;
 mod certs;
 mod check;
 mod cluster;
+pub mod copy;
 mod defrag;
 mod endpoint;
 mod etcdctl_syntax;

@@ -148,7 +148,11 @@ impl Dialer {
 
     /// Opens all connections through `egress`, also those to a proxy of the environment.
     pub fn with_egress(self, egress: Egress) -> Dialer {
-        Dialer { egress, ..self }
+        match egress {
+            // A proxy would choose the address itself.
+            Egress::Only(_) => Dialer { egress, ..self.without_proxies() },
+            _ => Dialer { egress, ..self },
+        }
     }
 
     /// Connects to the servers that `resolver` chooses. Their certificates must still have the host of the URL.
@@ -166,6 +170,10 @@ impl Dialer {
     /// Service need its name in their certificate.
     pub(super) fn for_redirects_from(&self, url: &Uri) -> Dialer {
         let mut dialer = Dialer { tls: self.tls.clone().without_identity(), ..self.clone() };
+        if let Egress::Only(hosts) = &mut dialer.egress {
+            // The user has allowed a server, and not those that it names.
+            *hosts = Arc::default();
+        }
 
         let had_resolver = dialer.resolver.take().is_some();
         if had_resolver && dialer.server_name.is_none() {
@@ -243,7 +251,11 @@ impl Dialer {
         if self.proxies.choose(url).is_none() { Some(resolver) } else { None }
     }
 
-    async fn open(&self, url: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {
+    async fn open(&self, url: &Uri, address: Endpoint) -> io::Result<Stream> {
+        let (named_host, named_port) = host_and_port(url);
+        let server_name = self.server_name.as_deref().unwrap_or(&named_host);
+        let (host, port) = self.egress.permit(server_name, named_port)?.unwrap_or(address);
+
         let proxy = self.proxies.choose(url);
         let is_direct = proxy.is_none() && matches!(self.egress, Egress::Direct);
         if !is_direct && self.allowed == AllowedAddresses::Proxyable {
@@ -266,8 +278,7 @@ impl Dialer {
             return Ok(stream);
         }
 
-        let (host, _) = host_and_port(url);
-        let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), stream).await?;
+        let tls = self.tls.connect(server_name, stream).await?;
         let is_http2 = tls.get_ref().1.alpn_protocol() == Some(b"h2");
         let http2 = if is_http2 { Some(SettingsReader::new(self.stream_limit.clone())) } else { None };
         Ok(Stream { io: Either::Right(Box::new(tls)), is_to_proxy: false, http2 })
@@ -276,7 +287,7 @@ impl Dialer {
     async fn connect(&self, host: &str, port: u16) -> io::Result<Stream> {
         let address = authority(host, &port.to_string());
         let io = match &self.egress {
-            Egress::Direct => Either::Left(self.allowed.connect(host, port).await?),
+            Egress::Direct | Egress::Only(_) => Either::Left(self.allowed.connect(host, port).await?),
             Egress::ConnectOverTcp(proxy) => Either::Right(egress::connect_over_tcp(proxy, &address).await?),
             Egress::ConnectOverUnix(socket) => {
                 Either::Right(egress::connect_over_unix(socket, &address).await?)

@@ -7,6 +7,7 @@
 //! [`HttpClient::send`] never follows a redirect, so it is the one for proxied requests. The timeout of a
 //! request is left to the caller.
 
+mod allowed_host;
 mod dialer;
 mod egress;
 mod error;
@@ -16,6 +17,7 @@ mod proxy;
 mod redirect;
 mod stream_limit;
 
+pub use allowed_host::AllowedHost;
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
 pub use error::{SendError, innermost_error};
 pub use fetch::{FetchOptions, Redirects, UnreadableBody};

@@ -74,6 +74,8 @@ impl Kubelets {
             Ok(HttpClient::new(dialer, options))
         };
         let cluster = egress.to(Network::Cluster);
+        // A copy may run on a machine of the original control plane.
+        let local = if matches!(cluster, Egress::Only(_)) { &cluster } else { &Egress::Direct };
 
         Ok(Kubelets {
             address_types: settings.address_types.clone(),
@@ -82,7 +84,7 @@ impl Kubelets {
             any_kubelet: client(with_identity(), AllowedAddresses::Anywhere, &cluster)?,
             proxied_kubelet: client(with_identity_and_ca(), AllowedAddresses::Proxyable, &cluster)?,
             pod: client(ClientFiles::default(), AllowedAddresses::Proxyable, &cluster)?,
-            component: client(ClientFiles::default(), AllowedAddresses::Anywhere, &Egress::Direct)?,
+            component: client(ClientFiles::default(), AllowedAddresses::Anywhere, local)?,
         })
     }
 

@@ -22,13 +22,15 @@ pub use membership::{EndpointReconciler, LeaseTimes, MembershipConfig};
 pub use pintle_schema::form::StoredAs;
 pub use pintle_tls::NamedCertificate;
 pub use pintle_transport::{
-    Connecting, Connections, Egress, EgressSelector, KubeletClient, Network, TcpProxy,
+    AllowedHost, Connecting, Connections, Egress, EgressSelector, KubeletClient, Network, TcpProxy,
 };
 pub use serving::ServingConfig;
 
+use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::NonZero;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Settings of one API server.
@@ -101,6 +103,10 @@ pub struct Config {
     pub encryption: EncryptionConfig,
     /// The archive that requests for history read.
     pub archive: Option<ArchiveConfig>,
+    /// Set if the objects are a copy of another cluster.
+    pub copy: Option<CopyConfig>,
+    /// Set if this is a test server that injects faults.
+    pub faults: Option<Arc<pintle_faults::Faults>>,
     /// Time to live of objects that expire.
     pub expiry: ExpiryConfig,
     /// Whether storage runs in this process. Each value then has its own buffer, which can be kept without a
@@ -131,8 +137,35 @@ pub struct Config {
     pub build: Build,
 }
 
+impl Config {
+    /// Whether this is a copy without controllers. No loop of the server changes the objects that it has copied.
+    pub fn is_frozen_copy(&self) -> bool {
+        self.copy.is_some() && self.controllers.is_none()
+    }
+}
+
+/// What a server knows of the cluster that it has copied. The names of these fields are stored in the data directory.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CopyConfig {
+    /// The last revision of the original. All later ones are changes of the copy.
+    pub revision: u64,
+    /// Where the changes up to that revision are.
+    pub history: Option<CopiedHistory>,
+}
+
+/// The archive from which a copy was made.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CopiedHistory {
+    /// The archive, which is only read.
+    pub archive: ArchiveConfig,
+    /// The timeline of the copied revision.
+    pub timeline: u32,
+    /// Tells the archive from a later one at the same URL.
+    pub archive_id: String,
+}
+
 /// The continuous archive of the main storage cluster.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ArchiveConfig {
     /// A directory, or `s3://BUCKET/PREFIX`.
     pub url: String,

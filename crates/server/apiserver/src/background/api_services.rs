@@ -223,6 +223,10 @@ fn publish_documents(server: &Server) {
 
 /// Writes the conditions while this server is the leader. There is no election while there are no extensions.
 async fn report(server: &Arc<Server>, api_services: &CachedResource, updates: Receiver<()>) {
+    if server.config.is_frozen_copy() {
+        return;
+    }
+
     let start_revision = api_services.view().last_change();
     let write_all = || keep_conditions_written(server, api_services, updates.clone(), start_revision);
     let has_extensions = || !server.apis.aggregation.extensions().is_empty();

@@ -110,7 +110,7 @@ pub(super) fn run(
     server: Arc<Server>,
     flow_controller: Option<Arc<ConfigController>>,
 ) -> impl Future<Output = ()> {
-    let wanted = wanted_objects(&server);
+    let wanted = if server.config.is_frozen_copy() { Vec::new() } else { wanted_objects(&server) };
 
     let hooks = wanted.iter().flat_map(BootstrapObject::start_hooks).chain(&OTHER_HOOKS);
     for hook in hooks {
@@ -125,6 +125,14 @@ async fn ensure_all(
     wanted: Vec<BootstrapObject>,
     flow_controller: Option<Arc<ConfigController>>,
 ) {
+    if server.config.is_frozen_copy() {
+        server.storage.cache.wait_ready().await;
+        for hook in OTHER_HOOKS {
+            server.lifecycle.start_hooks.pass(hook);
+        }
+        return;
+    }
+
     let queue = WorkQueue::new("bootstrap_objects");
     let skipped =
         loopback::without_webhooks(start(&server, &wanted, &queue, flow_controller.as_deref())).await;

@@ -21,7 +21,7 @@ pub(crate) mod history;
 mod leader;
 mod legacy_tokens;
 mod membership;
-mod rbac_policy;
+pub(crate) mod rbac_policy;
 mod repair;
 pub(crate) mod revocations;
 mod service_ranges;
@@ -54,7 +54,6 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(bootstrap::run(shared(), flow_controller.clone()).boxed());
     spawn(server.access.rbac.clone().run_informers().boxed());
     spawn(storage_health::run(shared()).boxed());
-    spawn(repair::run(shared()).boxed());
     spawn(compaction::run(shared()).boxed());
     spawn(storage_metrics::sizes(shared()).boxed());
     spawn(storage_metrics::counts(shared()).boxed());
@@ -65,10 +64,13 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(on_request_threads(server, crds::run(shared()).boxed()));
     spawn(api_services::run(shared()).boxed());
     spawn(legacy_tokens::run(shared()).boxed());
-    spawn(membership::expired_leases::run(shared()).boxed());
     spawn(membership::peers::run(shared()).boxed());
     spawn(membership::balancing::run(shared()).boxed());
-    membership::start(server);
+    if !server.config.is_frozen_copy() {
+        spawn(repair::run(shared()).boxed());
+        spawn(membership::expired_leases::run(shared()).boxed());
+        membership::start(server);
+    }
 
     if let Some(reloading) = admission_manifests::start(shared()) {
         spawn(reloading.boxed());

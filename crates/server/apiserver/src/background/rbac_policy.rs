@@ -51,7 +51,7 @@ pub(super) fn successor(existing: &Value, default: &Value) -> Option<Value> {
 
 /// What has to be done with an existing object.
 #[derive(Debug, PartialEq)]
-pub(super) enum Reconciliation {
+pub(crate) enum Reconciliation {
     /// It has all that is expected, or is protected.
     None,
     /// Replace it by this object.
@@ -61,7 +61,7 @@ pub(super) enum Reconciliation {
 }
 
 /// Compares a role or binding with the expected one.
-pub(super) fn reconcile(existing: &Value, expected: &Value) -> Reconciliation {
+pub(crate) fn reconcile(existing: &Value, expected: &Value) -> Reconciliation {
     let annotation = existing.annotations().and_then(|annotations| annotations.get(AUTO_UPDATE));
     if annotation.and_then(Value::as_str) == Some("false") {
         return Reconciliation::None;

@@ -2,21 +2,22 @@
 //! `pintle preflight`. Remarks never quote a value, which may be a secret. So they leave out the texts of
 //! decoding errors.
 
+mod original;
 mod permissions;
 mod uncompiled;
 mod version_change;
 
+pub use original::OriginalSettings;
 pub use version_change::VersionChange;
 
 use crate::StartError;
 use bytes::Bytes;
 use pintle_auth::ExternalSigner;
 use pintle_catalog::custom::{self, CrdSource};
-use pintle_catalog::storage_keys::placement_keys::{FENCES, RECORDS};
-use pintle_catalog::storage_keys::{AUTHORS, MASTER_LEASES, PEER_LEASES, RANGES, REVOCATIONS};
 use pintle_catalog::{catalog, server_resource};
 use pintle_config::Config;
 use pintle_encryption::Encryption;
+use pintle_handlers::SERVER_PREFIXES;
 use pintle_meta::Value;
 use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL};
 use pintle_schema::form::{self, StoredAs, StoredError, UnknownFields};
@@ -25,11 +26,6 @@ use pintle_schema::resource::Storage;
 use pintle_schema::{Resource, decode};
 use std::collections::HashMap;
 use std::sync::Arc;
-
-/// Keys that API servers keep for themselves: their addresses, allocated node ports and ClusterIPs, the
-/// placements of custom resources, the users of writes, and revocation lists.
-const SERVER_PREFIXES: [&str; 7] =
-    [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES, AUTHORS, REVOCATIONS];
 
 /// Revision of decoded objects, and generation of custom resources. Any positive one will do.
 const REVISION: u64 = 1;

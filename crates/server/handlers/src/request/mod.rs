@@ -13,6 +13,7 @@
 //! for as long as it needs.
 
 mod browser_headers;
+mod faults;
 mod flow_control;
 mod guard;
 mod login;

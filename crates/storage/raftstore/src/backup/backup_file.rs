@@ -266,6 +266,8 @@ pub(super) fn damaged(path: &Path, reason: &str) -> BackupError {
 pub struct BackupKeys {
     content: BackupFile,
     current: RecordFilter,
+    /// Revision of the last write.
+    pub revision: u64,
     /// Users, roles and tenants.
     pub auth: AuthSummary,
 }
@@ -278,7 +280,12 @@ impl BackupKeys {
     pub fn open(path: &Path, progress: Progress<'_>) -> Result<BackupKeys, BackupError> {
         let content = BackupFile::open(path, progress)?;
         let (header, current) = select_records(&content, true, progress)?;
-        Ok(BackupKeys { content, current, auth: header.metadata.rights.state().into() })
+        Ok(BackupKeys {
+            content,
+            current,
+            revision: header.metadata.revision,
+            auth: header.metadata.rights.state().into(),
+        })
     }
 
     /// All existing keys, unordered.
@@ -286,17 +293,12 @@ impl BackupKeys {
         self.current.last.iter().flat_map(|last| last.keys()).map(|key| &key[..])
     }
 
-    /// Passes each existing key and its value to `visit`, unordered. Blocks while the whole file is read.
+    /// Passes the last record of each existing key to `visit`, unordered. Blocks while the whole file is read.
     ///
     /// # Errors
-    /// [`BackupError`].
-    pub fn visit(&self, visit: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), BackupError> {
-        self.content.visit::<SnapshotError>(&mut |record| {
-            if self.current.has(&record) {
-                visit(&record.key, &record.value);
-            }
-            Ok(())
-        })?;
+    /// If the file can't be read, or the first error of `visit`.
+    pub fn visit(&self, visit: &mut dyn FnMut(Record) -> Result<(), BackupError>) -> Result<(), BackupError> {
+        self.content.visit(&mut |record| if self.current.has(&record) { visit(record) } else { Ok(()) })?;
         Ok(())
     }
 }

@@ -14,7 +14,7 @@ pub use locate::Target;
 use crate::error::{Damage, Error, Result};
 use crate::files::{Archive, Location, records};
 use crate::format::{Record, Segment};
-use crate::manifest::{KeyUse, Manifest, Position, Span};
+use crate::manifest::{KeyUse, Manifest, Moment, Position, Span};
 use crate::summary::Selection;
 use crate::tip::Evidence;
 use futures_util::StreamExt;
@@ -81,6 +81,30 @@ impl Reader {
     /// Bounds of the archive, oldest first and at least one. Nothing is known of the time between two spans.
     pub fn spans(&self) -> &[Span] {
         &self.manifest.spans
+    }
+
+    /// The random ID of the archive.
+    pub fn id(&self) -> &str {
+        &self.manifest.archive
+    }
+
+    /// The archive up to one of its moments, as the past of `cluster`, which began as a copy of that moment. The original has
+    /// used the later revisions for other changes than the copy.
+    #[must_use]
+    pub fn into_past_of(mut self, cluster: u64, moment: &Moment) -> Reader {
+        let last = moment.position;
+        self.manifest.spans.retain(|span| span.first().sequence <= last.sequence);
+
+        let span = self.manifest.spans.last_mut().expect("the moment is in a span of this reader");
+        span.snapshots.retain(|snapshot| {
+            snapshot.at.sequence <= last.sequence && snapshot.at.revision <= last.revision
+        });
+        span.clock_jumps.retain(|jump| jump.resumed.sequence < last.sequence);
+        span.late.retain(|late| *late.start() <= last.revision);
+        span.last = last;
+        span.complete_until = last.time;
+        span.cluster = cluster;
+        Reader { damaged_end: None, ..self }
     }
 
     /// The ID of the storage member that keeps it, if one does.

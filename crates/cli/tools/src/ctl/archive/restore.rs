@@ -75,7 +75,7 @@ fn restore(
     let runtime = Handle::current();
     let reader = runtime.block_on(args.key.reader(url))?;
     let moment = runtime.block_on(reader.locate(args.target(), args.timeline)).map_err(failed)?;
-    check_choice(&reader, &moment, args)?;
+    check_choice(&reader, &moment, args.target(), args.timeline)?;
     let users = if options.discard_auth {
         AuthState::default()
     } else {
@@ -93,20 +93,25 @@ fn restore(
 }
 
 /// Warns of what the user may not know about the chosen moment, and refuses one that is probably a mistake.
-fn check_choice(reader: &Reader, moment: &Moment, args: &FromArchiveArgs) -> Result<(), Failure> {
+pub(in crate::ctl) fn check_choice(
+    reader: &Reader,
+    moment: &Moment,
+    target: Target,
+    timeline: Option<u32>,
+) -> Result<(), Failure> {
     let (own, others): (Vec<&Span>, Vec<&Span>) =
         reader.spans().iter().partition(|span| span.timeline == moment.timeline);
 
-    if args.to_time.is_some() {
+    if matches!(target, Target::Time(_)) {
         for jump in own.iter().flat_map(|span| &span.clock_jumps) {
             errln!("warning: {jump}; if the clock was wrong at the requested time, so is this state");
         }
     }
-    if args.target() != Target::Latest {
+    if target != Target::Latest {
         return Ok(());
     }
 
-    if args.timeline.is_none() && !others.is_empty() {
+    if timeline.is_none() && !others.is_empty() {
         // A restore raises the revision. If it went back, storage has started empty, or is another cluster.
         let spans: String = reader.spans().iter().map(|span| format!("\n  {span}")).collect();
         if others.iter().any(|span| span.last.revision > moment.position.revision) {
@@ -200,7 +205,7 @@ async fn write_backup(
     finished.map_err(|error| Failure::with_help(error, SCRATCH_HELP))
 }
 
-fn stored(record: pintle_archive::Record) -> Record {
+pub(in crate::ctl) fn stored(record: pintle_archive::Record) -> Record {
     let at = ChangeId { revision: record.revision, sub: 0 };
     let version =
         Version { at, created: record.create_revision, version: record.version, lease: record.lease };

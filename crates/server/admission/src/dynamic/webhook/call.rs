@@ -156,7 +156,7 @@ const KINDS: [ConfigurationKind; 2] = [
 /// which last as long as one of them exists.
 #[derive(Debug)]
 pub(in crate::dynamic) struct Clients {
-    services: Arc<ClusterServices>,
+    pub(super) services: Arc<ClusterServices>,
     users: KubeconfigUsers,
     has_breakers: bool,
     /// By their `clientConfig` as JSON.

@@ -44,6 +44,8 @@ pub(super) struct Webhook {
     review_version: Option<&'static str>,
     /// Its server, or what is wrong with its `clientConfig`.
     server: Result<Arc<Server>, ClientConfigError>,
+    /// Set if this server is a copy that may not connect to the webhook, and therefore skips it.
+    refused_address: Option<String>,
     metrics: WebhookMetrics,
     condition_metrics: ConditionMetrics,
 }
@@ -103,6 +105,7 @@ impl Webhook {
             timeout,
             review_version,
             server: clients.server(&webhook["clientConfig"], timeout),
+            refused_address: clients.services.refused_address(&webhook["clientConfig"]),
             metrics: WebhookMetrics::new(name, phase),
             condition_metrics: ConditionMetrics::of_webhook(name, phase),
         }
@@ -261,6 +264,14 @@ async fn select(
 ) -> Result<Option<Arc<VersionedAttributes>>, Status> {
     let webhook = &candidate.webhook;
     let Some(endpoint) = candidate.matcher.matches(context)? else { return Ok(None) };
+    if let Some(address) = &webhook.refused_address {
+        let name = &webhook.name;
+        let warning =
+            format!("admission webhook {name:?} was skipped: this copy does not connect to {address}");
+        context.request.warnings.add(warning);
+        return Ok(None);
+    }
+
     let versioned = context.in_version(endpoint).await.map_err(|status| {
         let status = Status::internal(status.message);
         // kube-apiserver wraps it twice for a mutating webhook.

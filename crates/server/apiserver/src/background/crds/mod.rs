@@ -74,6 +74,12 @@ async fn watch_and_sync(server: Arc<Server>) {
     );
 }
 
+/// Whether a CRD is to stay as it was copied, even if that was in the middle of its deletion.
+fn is_frozen(server: &Server, state: &CrdState) -> bool {
+    let is_unchanged = server.config.copy.as_ref().is_some_and(|copy| state.revision.get() <= copy.revision);
+    is_unchanged && server.config.is_frozen_copy()
+}
+
 /// State of all CRDs, and the API groups that they define.
 #[derive(Default)]
 struct CrdController {
@@ -284,7 +290,7 @@ impl CrdController {
     /// Accepts the names of new and changed CRDs, as long as no other CRD of the group uses them. A CRD whose
     /// status is rejected does not hold up the others.
     async fn accept_names(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
-        let unnamed = self.crds.iter().filter(|(_, state)| state.needs_names());
+        let unnamed = self.crds.iter().filter(|(_, state)| state.needs_names() && !is_frozen(server, state));
         let names: Vec<Str> = unnamed.map(|(name, _)| name.clone()).collect();
         let mut is_waiting = false;
         let mut failure = None;
@@ -335,7 +341,9 @@ impl CrdController {
     fn delete_objects(&mut self, server: &Arc<Server>) {
         let mut running = std::mem::take(&mut self.deletions);
 
-        for (name, state) in self.crds.iter().filter(|(_, state)| state.is_deleted) {
+        for (name, state) in
+            self.crds.iter().filter(|(_, state)| state.is_deleted && !is_frozen(server, state))
+        {
             let generation =
                 state.resource.as_ref().map(|resource| (resource.generation, resource.spec_generation));
             let current = running.remove(&state.uid).filter(|deletion| deletion.generation == generation);

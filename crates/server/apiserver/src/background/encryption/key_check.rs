@@ -39,6 +39,11 @@ pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
 }
 
 async fn run(server: &Server, cluster: ClusterIndex) {
+    // No rollout waits for `pintle dev --from`, and its user may not have the keys.
+    if server.config.copy.is_some() {
+        return server.storage.key_checks.set(cluster, KeyCheck::Passed);
+    }
+
     // The copy of a cluster that is replaced never becomes ready, and its revisions mean nothing afterwards.
     let checking = server.storage.cache.restart_on_reload(|| check_until_passed(server, cluster));
 

@@ -2,9 +2,11 @@
 
 use super::list_options::ListOptions;
 use super::list_query::ListQuery;
+use crate::request::faults::RequestFaults;
 use crate::request::respond::{Negotiated, ResponseEncoder};
 use crate::server::Server;
 use pintle_auth::Authorized;
+use pintle_faults::Fault;
 use pintle_meta::{Status, Value};
 use pintle_resources::{ResourceEndpoint, cache_status, decode_entry};
 use pintle_transport::Response;
@@ -29,6 +31,12 @@ pub(super) async fn list(
 
     let stages = &request.received.stages;
     let read_page = async {
+        if let Some(faults) = RequestFaults::of(server, &request.received.head)
+            && let Some(stale) = Box::pin(list_query.read_before_last_change()).await?
+            && faults.choose(&[Fault::StaleList]).is_some()
+        {
+            return list_query.page(stale).await;
+        }
         let objects = list_query.read().await?;
         list_query.page(objects).await
     };

@@ -64,6 +64,32 @@ impl<'a> ListQuery<'a> {
     /// # Errors
     /// 410 if the revision is compacted, 504 if the server does not have it in time, and errors of storage.
     pub(crate) async fn read(&self) -> Result<ListReader, Status> {
+        self.read_at(self.start.freshness).await
+    }
+
+    /// Reads as a server would that has not seen the last change of the resource. `None` if the request does not allow
+    /// that, or that state is compacted.
+    ///
+    /// # Errors
+    /// Those of storage.
+    pub(super) async fn read_before_last_change(&self) -> Result<Option<ListReader>, Status> {
+        let oldest_allowed = match self.start.freshness {
+            Freshness::Any => Revision::ZERO.next(),
+            Freshness::NotOlderThan(revision) => revision,
+            _ => return Ok(None),
+        };
+        let last_change = self.view.last_event();
+        if last_change <= oldest_allowed {
+            return Ok(None);
+        }
+
+        match self.read_at(Freshness::Exact(Revision::new(last_change.get() - 1))).await {
+            Err(status) if status.code == 410 => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    async fn read_at(&self, freshness: Freshness) -> Result<ListReader, Status> {
         if self.selection.may_decode() || self.view.has_unreadable_value() {
             WorkPermit::acquire().await;
         }
@@ -73,9 +99,8 @@ impl<'a> ListQuery<'a> {
             Some(name) => KeyRange::key([&base, name.as_bytes()].concat()),
             None => from_key(KeyRange::prefix(base.clone()), self.start.key(&base).as_deref()),
         };
-        let request = ListRequest::new(range, self.start.freshness)
-            .limit(self.start.limit)
-            .field(self.selection.indexed());
+        let request =
+            ListRequest::new(range, freshness).limit(self.start.limit).field(self.selection.indexed());
 
         let filter: Option<Arc<dyn Filter>> =
             if self.selection.is_everything() { None } else { Some(Arc::new(self.selection.clone())) };

@@ -12,6 +12,7 @@ use super::watch_gzip::GzipWatchBody;
 use super::watch_memory::WatchMemory;
 use super::watch_metrics::WatchMetrics;
 use super::watch_source::WatchSource;
+use crate::request::faults::RequestFaults;
 use crate::request::respond::{self, Format, Negotiated, ResponseEncoder, SchedulesItself};
 use crate::server::Server;
 use bytes::Bytes;
@@ -95,6 +96,7 @@ pub(super) async fn watch(
 
             let events = WatchEvents::new(watcher, encoder, &options, timeout, client, open, metrics)
                 .listed_as(listed)
+                .with_faults(RequestFaults::of(&server, &request.received.head).cloned())
                 .selected_by(converting_selection, may_decode);
 
             let usage = &request.received.usage;

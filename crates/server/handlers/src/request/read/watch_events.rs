@@ -3,10 +3,12 @@
 use super::conversion::ConvertingSelection;
 use super::list_options::ListOptions;
 use super::watch_metrics::WatchMetrics;
+use crate::request::faults::RequestFaults;
 use crate::request::respond::ResponseEncoder;
 use crate::server::OpenWatch;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use pintle_faults::{Chosen, Fault};
 use pintle_flowcontrol::cpu::{WorkPermit, yield_while_busy};
 use pintle_meta::Status;
 use pintle_sources::Sources;
@@ -39,6 +41,8 @@ pub(super) struct WatchEvents {
     _listed: Option<pintle_context::ListedWatch>,
     /// Selectors that the watcher can't apply, because they need a conversion webhook.
     selection: Option<Arc<ConvertingSelection>>,
+    /// Only a test server has these.
+    faults: Option<Arc<RequestFaults>>,
     /// Whether each step but that of a shared event needs a permit, because it may decode, convert or compute columns.
     always_needs_permit: bool,
     /// Event that waits for a permit, or for the webhook that converts its object. It becomes `None` if it is not selected.
@@ -99,6 +103,7 @@ impl WatchEvents {
             metrics,
             _listed: None,
             selection: None,
+            faults: None,
             unfinished: None,
             interrupts: Box::new(interrupts),
             is_listing: options.bookmarks && options.initial_events == Some(true),
@@ -112,6 +117,11 @@ impl WatchEvents {
     /// Keeps the entry in the list of open watches until this one ends.
     pub(super) fn listed_as(self, listed: pintle_context::ListedWatch) -> WatchEvents {
         WatchEvents { _listed: Some(listed), ..self }
+    }
+
+    /// Compares each change with the rules for faults, so that a new rule also reaches the open watches.
+    pub(super) fn with_faults(self, faults: Option<Arc<RequestFaults>>) -> WatchEvents {
+        WatchEvents { faults, ..self }
     }
 
     /// Sends only the events that `selection` selects. `may_decode` is about the filter of the watcher.
@@ -135,7 +145,7 @@ impl WatchEvents {
     pub(super) fn poll_shared(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         // The watcher knows neither what these selectors leave out, nor that its last event is not sent yet.
         let is_unknown_to_watcher = self.selection.is_some() || self.unfinished.is_some();
-        if is_unknown_to_watcher || self.is_over || self.streak >= STREAK_MAX {
+        if is_unknown_to_watcher || self.faults.is_some() || self.is_over || self.streak >= STREAK_MAX {
             return Poll::Ready(None);
         }
 
@@ -191,6 +201,10 @@ impl WatchEvents {
             }
 
             let bytes = match self.watcher.poll_next(cx) {
+                Poll::Ready(Delivery::Event(event)) if self.faults.is_some() => {
+                    self.inject_fault(event);
+                    continue;
+                }
                 Poll::Ready(Delivery::Event(event))
                     if self.selection.is_some() || self.encoder.has_webhook() =>
                 {
@@ -221,6 +235,33 @@ impl WatchEvents {
         if self.is_first {
             self.is_first = false;
             self.format = self.encoder.event_format(false);
+        }
+    }
+
+    /// Makes the event the unfinished one, unless a fault ends the watch. Initial events get no fault, or a long list
+    /// would never be complete.
+    fn inject_fault(&mut self, event: WatchEvent) {
+        let received = event.received;
+        let converted = self.convert(event);
+        let (Some(faults), Some(received)) = (&self.faults, received) else {
+            self.unfinished = Some(converted);
+            return;
+        };
+
+        match faults.choose(&[Fault::WatchLag, Fault::WatchEnd, Fault::WatchExpiry]) {
+            None => self.unfinished = Some(converted),
+            Some(Chosen { fault: Fault::WatchEnd, .. }) => self.is_over = true,
+            Some(Chosen { fault: Fault::WatchExpiry, .. }) => {
+                let expired = Status::expired("too old resource version (injected fault)");
+                self.unfinished = Some(Box::pin(std::future::ready(Err(expired))));
+            }
+            Some(Chosen { duration, .. }) => {
+                // The lag counts from the change, so the lags of several events don't add up.
+                self.unfinished = Some(Box::pin(async move {
+                    sleep_until(received + duration).await;
+                    converted.await
+                }));
+            }
         }
     }
 

@@ -4,7 +4,9 @@
 mod aggregation;
 mod connect;
 mod custom;
+mod debug_copy;
 mod debug_encryption;
+mod debug_faults;
 mod debug_flags;
 mod debug_flow_control;
 mod debug_pprof;
@@ -30,8 +32,9 @@ mod version;
 pub use version::build_info;
 
 use super::respond::asks_for_plain_object;
-use super::{read, write};
+use super::{faults, read, write};
 use crate::server::Server;
+use futures_util::FutureExt;
 use http::Method;
 use pintle_auth::Authorized;
 use pintle_context::{Received, RequestInfo, Warnings};
@@ -112,6 +115,11 @@ pub(crate) async fn route(
     report_deprecation(&endpoint, &request, &warnings);
     custom::check_placement(&server, &endpoint).await?;
 
+    if let Some(rules) = &server.config.faults {
+        let handle =
+            |request| dispatch(Arc::clone(&server), request, endpoint.clone(), verb, warnings).boxed();
+        return Box::pin(faults::inject(rules, &server, &endpoint, request, handle)).await;
+    }
     dispatch(server, request, endpoint, verb, warnings).await
 }
 

@@ -51,6 +51,8 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .merge(subtree(pintle_profiling::PPROF_PATH, handler(debug_pprof::respond)))
         .merge(subtree("/debug/flags", handler(debug_flags::respond)))
         .route("/debug/admission/webhooks", handler(debug_webhooks::respond))
+        .route("/debug/copy", handler(super::debug_copy::respond))
+        .route("/debug/faults", handler(super::debug_faults::respond))
         .route("/debug/top", handler(super::top::respond))
         .route("/debug/history", handler(super::history::respond))
         .route("/debug/encryption", handler(debug_encryption::respond))

@@ -1,8 +1,8 @@
 //! What the requests to `/debug/history` share: their number, the archives, and the times and users of recent revisions.
 
 use crate::server::Server;
-use pintle_archive::{Archive, Keys, Reader};
-use pintle_config::ArchiveConfig;
+use pintle_archive::{Archive, Keys, Reader, Target};
+use pintle_config::{ArchiveConfig, CopiedHistory};
 use pintle_history::{AuthorLog, Marks, NoArchive, Recent, Source, storage_failure};
 use pintle_meta::Status;
 use pintle_storage::{ClusterIndex, Storage, StorageClusters};
@@ -48,6 +48,23 @@ impl History {
         archive.quick_reader().await
     }
 
+    /// The archive of the original, up to the revision that `storage` has copied.
+    async fn read_copied(
+        &self,
+        copied: &CopiedHistory,
+        revision: u64,
+        storage: &dyn Storage,
+    ) -> Result<Reader, NoArchive> {
+        let reader = self.read_archive(&copied.archive).await?;
+        if reader.id() != copied.archive_id {
+            return Err(NoArchive::Foreign);
+        }
+
+        let moment = reader.locate(Target::Revision(revision), Some(copied.timeline)).await?;
+        let status = storage.status().await.map_err(|error| NoArchive::Failed(storage_failure(error)))?;
+        Ok(reader.into_past_of(status.cluster, &moment))
+    }
+
     /// Times of the recent revisions of a cluster.
     pub fn marks(&self, cluster: ClusterIndex) -> &Marks {
         &self.clusters[cluster.get()].0
@@ -82,6 +99,12 @@ impl Server {
                 Ok(read) => read.map_err(NoArchive::from),
                 Err(_) => Err(NoArchive::TimedOut),
             });
+        }
+        if let Some(copy) = &self.config.copy
+            && let Some(copied) = &copy.history
+        {
+            let read = timeout(OPEN_TIMEOUT, history.read_copied(copied, copy.revision, &*storage)).await;
+            archives.push(read.unwrap_or(Err(NoArchive::TimedOut)));
         }
         archives.extend(archives_of_members(&storage).await);
 

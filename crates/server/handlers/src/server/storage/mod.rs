@@ -6,6 +6,8 @@ mod shared_leases;
 pub use history::History;
 
 use parking_lot::RwLock;
+use pintle_catalog::storage_keys::placement_keys::{FENCES, RECORDS};
+use pintle_catalog::storage_keys::{AUTHORS, MASTER_LEASES, PEER_LEASES, RANGES, REVOCATIONS};
 use pintle_config::ExpiryConfig;
 use pintle_encryption::{Encryption, MissingKey};
 use pintle_storage::{ClusterIndex, StorageClusters};
@@ -13,6 +15,11 @@ use pintle_watchcache::WatchCache;
 use shared_leases::SharedLeases;
 use std::sync::Arc;
 use tokio::sync::watch;
+
+/// Keys that API servers keep for themselves: their addresses, allocated node ports and ClusterIPs, the
+/// placements of custom resources, the users of writes, and revocation lists.
+pub const SERVER_PREFIXES: [&str; 7] =
+    [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES, AUTHORS, REVOCATIONS];
 
 /// The storage clusters, with their watch cache, encryption and health.
 pub struct ServerStorage {

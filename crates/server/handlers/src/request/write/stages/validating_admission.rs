@@ -3,6 +3,7 @@
 
 use super::live::LiveObject;
 use super::validate::Valid;
+use crate::request::faults::RequestFaults;
 use crate::request::write::context::WriteContext;
 use pintle_admission::{AdmissionRequest, Operation, OperationOptions, QuotaCharge};
 use pintle_meta::{Status, Value};
@@ -86,6 +87,9 @@ async fn validate(
 ) -> Result<Admitted, Status> {
     let document = ctx.endpoint.document_of(valid.object.clone());
     let charge = run(ctx, &ctx.admission_request(operation, is_dry_run), &document).await?;
+    if let Some(faults) = RequestFaults::of(&ctx.server, &ctx.head) {
+        Box::pin(faults.before_commit(&ctx.endpoint, operation, &valid.object)).await?;
+    }
     Ok(Admitted { object: valid.object, charge, _proof: () })
 }
 

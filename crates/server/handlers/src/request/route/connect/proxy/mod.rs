@@ -78,6 +78,10 @@ impl Connect {
         let parts = self.scheme_name_port("node")?;
         let kubelet = self.kubelet(parts.name).await?;
 
+        let egress = self.server.config.egress.to(pintle_config::Network::Cluster);
+        egress
+            .permit(&kubelet.host, kubelet.port)
+            .map_err(|error| Status::service_unavailable(error.to_string()))?;
         let addresses = lookup_host(&kubelet.host, kubelet.port).await;
         let addresses =
             addresses.map_err(|_| Status::bad_request(format!("lookup {}: no such host", kubelet.host)))?;

@@ -1,0 +1,66 @@
+//! Unpacks a snapshot as installers and cron jobs save it.
+
+use crate::ctl::progress::Progress;
+use flate2::read::MultiGzDecoder;
+use pintle_command::failure::Failure;
+use std::fs::File;
+use std::io::{self, Read, Seek, Write};
+use std::path::Path;
+use zip::ZipArchive;
+
+/// Far more than any cluster has. It ends a file that would unpack without end.
+const BYTES_MAX: u64 = 128 << 30;
+const PACKED_HELP: &str = "the file may be cut or damaged; fetch it again, or take another snapshot";
+const SPACE_HELP: &str = "choose a --data-dir with space for four times the unpacked snapshot";
+
+/// Unpacks a file whose `format` is gzip, zstd or zip. Returns false for another format.
+pub(super) fn unpack(format: &str, packed: &Path, unpacked: &Path) -> Result<bool, Failure> {
+    let unreadable = |error: io::Error| Failure::file(packed, &error, PACKED_HELP);
+    let unwritable = |error: io::Error| Failure::file(unpacked, &error, SPACE_HELP);
+    let file = File::open(packed).map_err(unreadable)?;
+    let size = file.metadata().map_err(unreadable)?.len();
+
+    let mut zip;
+    let mut content: Box<dyn Read> = match format {
+        "gzip" => Box::new(MultiGzDecoder::new(&file)),
+        "zstd" => Box::new(zstd::Decoder::new(&file).map_err(unreadable)?),
+        "zip" => {
+            zip = ZipArchive::new(&file).map_err(|error| unreadable(error.into()))?;
+            largest_file(&mut zip).map_err(unreadable)?
+        }
+        _ => return Ok(false),
+    };
+
+    let mut output = File::create_new(unpacked).map_err(unwritable)?;
+    let mut progress = Progress::new();
+    let mut buffer = vec![0; 1 << 20];
+    let mut written = 0;
+    while written <= BYTES_MAX {
+        let length = content.read(&mut buffer).map_err(unreadable)?;
+        if length == 0 {
+            return Ok(true);
+        }
+        output.write_all(&buffer[..length]).map_err(unwritable)?;
+        written += length as u64;
+        progress.show("unpacking", (&file).stream_position().map_err(unreadable)?, size);
+    }
+    Err(unreadable(io::Error::other(format!("it unpacks to more than {} GiB", BYTES_MAX >> 30))))
+}
+
+/// RKE puts a small file with its own state beside the snapshot. So with several files, this says which one it takes.
+fn largest_file<'a>(zip: &'a mut ZipArchive<&File>) -> io::Result<Box<dyn Read + 'a>> {
+    let mut sizes = Vec::new();
+    for index in 0..zip.len() {
+        sizes.push((zip.by_index_raw(index)?.size(), index));
+    }
+
+    let (_, index) = sizes.iter().max().ok_or_else(|| io::Error::other("the zip file is empty"))?;
+    let largest = zip.by_index(*index)?;
+    if sizes.len() > 1 {
+        pintle_command::errln!(
+            "note: the zip file has several entries; reading the largest, {:?}",
+            largest.name()
+        );
+    }
+    Ok(Box::new(largest))
+}

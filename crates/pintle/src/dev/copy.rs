@@ -1,0 +1,188 @@
+//! `pintle dev --from`: the copy of a cluster in the data directory, and the settings that isolate it.
+//!
+//! The directory decides whether a server is a copy, and the flags don't. So a later start without `--from` is isolated too.
+//! The objects are not where other objects would be, so that an earlier release, which would call their webhooks, finds none.
+
+use super::data_dir::DataDir;
+use super::user_flags::UserFlags;
+use super::{DevArgs, greeting};
+use crate::backend::embedded::{NAME, PEER_URL};
+use crate::options::Options;
+use crate::restart;
+use pintle_apiserver::OriginalSettings;
+use pintle_command::failure::{Failure, failed};
+use pintle_command::pki::write_atomically;
+use pintle_command::runtime;
+use pintle_command::terminal::printable;
+use pintle_config::{AllowedHost, Egress, EgressSelector};
+use pintle_meta::KubernetesVersion;
+use pintle_tools::ctl::copy::{Copied, HEADING, NewMember, SourceArgs, copy};
+use serde::{Deserialize, Serialize};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+const RECORD_FILE: &str = "copy.json";
+const STORAGE_DIRECTORY: &str = "storage";
+const NEW_DIRECTORY_HELP: &str = "choose a new directory with --data-dir";
+
+/// Flags of `pintle apiserver` that would lead to the original, or away from the copied keys.
+const REFUSED_FLAGS: [&str; 4] =
+    ["etcd-servers", "etcd-servers-overrides", "etcd-prefix", "egress-selector-config-file"];
+
+/// Flags of `pintle dev` for the copy of a cluster.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(super) struct CopyArgs {
+    #[command(flatten)]
+    source: SourceArgs,
+    /// Let the copy connect to a webhook, extension server or kubelet: HOST or HOST:PORT, where a Service is
+    /// NAME.NAMESPACE.svc; append =HOST:PORT to connect there in its place; can be repeated
+    #[arg(long, value_name = "ADDRESS", help_heading = HEADING)]
+    allow_address: Vec<AllowedHost>,
+    /// Let the copy change by itself: run the controllers, and update the default roles and other objects
+    #[arg(long, conflicts_with = "no_controllers", help_heading = HEADING)]
+    controllers: bool,
+}
+
+/// The content of [`RECORD_FILE`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct ClusterCopy {
+    source: Copied,
+    /// The minor version whose default ClusterRoles are closest to those of the source, and how many of them differ.
+    closest_version: Option<(u8, usize)>,
+    service_ranges: Option<String>,
+}
+
+impl ClusterCopy {
+    /// Makes the copy that `--from` asks for, or opens that of an earlier start. `None` if there is neither.
+    ///
+    /// # Errors
+    /// If a flag does not fit, the source can't be read, or `--from` would replace objects.
+    pub(super) fn open(
+        args: &DevArgs,
+        flags: &UserFlags,
+        directory: &DataDir,
+    ) -> Result<Option<ClusterCopy>, Failure> {
+        let from = args.copy.source.from.as_deref().filter(|_| !restart::is_restarted());
+        if from.is_none() && !directory.copy().exists() {
+            if !args.copy.allow_address.is_empty() {
+                let message = "--allow-address is for the copy of a cluster\nhelp: add --from, or the --data-dir of a copy";
+                return Err(Failure::Usage(message.to_owned()));
+            }
+            return Ok(None);
+        }
+
+        check_flags(args, flags)?;
+        if let Some(from) = from {
+            check_unused(directory)?;
+            directory
+                .create_copy(|path| runtime::block_on_multi_thread(create(from, &args.copy.source, path)))?;
+        }
+
+        let path = directory.copy().join(RECORD_FILE);
+        let record = std::fs::read(&path).and_then(|text| Ok(serde_json::from_slice(&text)?));
+        record.map(Some).map_err(|error| Failure::file(&path, &error, NEW_DIRECTORY_HELP))
+    }
+
+    /// Data directory of the embedded storage.
+    pub(super) fn storage(directory: &DataDir) -> PathBuf {
+        directory.copy().join(STORAGE_DIRECTORY)
+    }
+
+    /// The Kubernetes version to serve, unless the user names one.
+    pub(super) fn version(&self) -> Option<KubernetesVersion> {
+        self.closest_version.map(|(minor, _)| KubernetesVersion::new(minor))
+    }
+
+    /// Flags of the API server, which the user may replace.
+    pub(super) fn flags(&self, args: &CopyArgs) -> Vec<String> {
+        let mut flags = vec![
+            format!("--etcd-prefix={}", self.source.prefix),
+            format!("--controllers={}", args.controllers),
+            "--endpoint-reconciler-type=none".to_owned(),
+            "--event-ttl=0".to_owned(),
+            // Only storage has the changes between the archive of the original and that of the copy.
+            "--etcd-compaction-interval=0".to_owned(),
+        ];
+        flags.extend(self.service_ranges.iter().map(|ranges| format!("--service-cluster-ip-range={ranges}")));
+        flags
+    }
+
+    /// Adds the settings that no flag of the API server can change.
+    pub(super) fn isolate(&self, args: &CopyArgs, options: &mut Options) {
+        options.copy = Some(self.source.config.clone());
+        options.egress = EgressSelector::all(Egress::Only(args.allow_address.clone().into()));
+    }
+
+    /// The message when the server is ready. As that of any server, it begins with a line for a shell.
+    pub(super) fn greeting(
+        &self,
+        options: &Options,
+        address: SocketAddr,
+        kubeconfig: &Path,
+        details: &str,
+    ) -> String {
+        let version = match self.closest_version {
+            Some((minor, 0)) => format!("The original has the default ClusterRoles of 1.{minor}"),
+            Some((minor, count)) => format!(
+                "The version of the original is uncertain: its default ClusterRoles are closest to 1.{minor}, but {count} differ"
+            ),
+            None => "The version of the original is unknown, because it has no readable default ClusterRoles"
+                .to_owned(),
+        };
+        let changes = match options.controllers {
+            Some(_) => "The controllers are on, so objects can change by themselves.",
+            None => "Nothing changes or expires by itself; --controllers turns the controllers on.",
+        };
+
+        format!(
+            "export KUBECONFIG={}\n\n\
+             Kubernetes {} is served at https://{address}. Press Ctrl-C to stop the server.\n\
+             It is a copy of {} in {}.\n\
+             {version}; --kubernetes-version chooses another version.\n\
+             {changes}\n\n{details}",
+            greeting::quoted(&kubeconfig.display().to_string()),
+            options.feature_gates.version().release(),
+            printable(&self.source.prefix),
+            printable(&self.source.description),
+        )
+    }
+}
+
+fn check_flags(args: &DevArgs, flags: &UserFlags) -> Result<(), Failure> {
+    if args.in_memory || args.reset || args.cluster().is_some() {
+        return Err(Failure::Usage(format!(
+            "the copy of a cluster is one server on disk, and is never reset\n\
+             help: leave out --in-memory, --reset, --nodes, --apiservers and --second-storage; to start over, {NEW_DIRECTORY_HELP}"
+        )));
+    }
+    match REFUSED_FLAGS.into_iter().find(|name| flags.has(name)) {
+        Some(name) => Err(Failure::Usage(format!(
+            "--{name} can't be set for the copy of a cluster\nhelp: leave it out; see --prefix and --allow-address"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Keys count too, because they may be those of the original.
+fn check_unused(directory: &DataDir) -> Result<(), Failure> {
+    match directory.first_in_use() {
+        Some(path) => Err(Failure::with_help(
+            format!("{} exists, and --from never replaces anything", path.display()),
+            &format!("{NEW_DIRECTORY_HELP}, or leave out --from to serve what this one has"),
+        )),
+        None => Ok(()),
+    }
+}
+
+async fn create(from: &str, args: &SourceArgs, directory: &Path) -> Result<(), Failure> {
+    let member = NewMember { directory: &directory.join(STORAGE_DIRECTORY), name: NAME, peer_url: PEER_URL };
+    let mut settings = OriginalSettings::default();
+    let source = copy(from, args, &member, &mut |path, value| settings.add(path, value)).await?;
+
+    let record = ClusterCopy {
+        source,
+        closest_version: settings.closest_version().map(|(version, differing)| (version.minor(), differing)),
+        service_ranges: settings.service_ranges,
+    };
+    write_atomically(&directory.join(RECORD_FILE), &serde_json::to_vec_pretty(&record).map_err(failed)?)
+}
