@@ -2,8 +2,9 @@
 
 use crate::fixtures::{CONFIG_MAPS, named};
 use pintle_meta::Object;
-use pintle_tests::{Apiserver, Cluster, JsonLines, MEMORY, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Cluster, JsonLines, MEMORY, Protocol, TOKEN, pintle, program, request};
 use serde_json::json;
+use std::time::Duration;
 
 const FAULTS: &str = "/debug/faults";
 const OBJECT: &str = "/api/v1/namespaces/default/configmaps/a";
@@ -41,14 +42,16 @@ async fn only_a_lost_response_stores_the_write() {
     set(&mut cluster, "{fault: conflict}, {fault: serverError, users: [nobody]}").await;
     let before = cluster.ok("GET", OBJECT, "").await;
     let mut events = watch(&mut cluster, before.meta_text("resourceVersion")).await;
-    cluster.error(409, "PATCH", OBJECT, &json!({"data": {"b": "c"}})).await;
+    let metadata = json!({"resourceVersion": before.meta_text("resourceVersion")});
+    cluster.error(409, "PATCH", OBJECT, &json!({"metadata": metadata, "data": {"b": "c"}})).await;
     let event = events.next().await.unwrap().unwrap();
     assert_eq!((event.text_at(&["type"]), &event["object"]["data"]), ("MODIFIED", &before["data"]));
+    cluster.ok("PATCH", OBJECT, &json!({"data": {"b": "c"}})).await;
     cluster.error(404, "PATCH", &format!("{CONFIG_MAPS}/missing"), "{}").await;
 
     assert_eq!(
         cluster.ok("GET", &format!("{FAULTS}?format=json"), "").await.items_at(&["injections"]).len(),
-        4
+        5
     );
     cluster.send("GET", FAULTS, "").await.assert_contains(200, "serverError users=nobody (never matched)");
 }
@@ -94,10 +97,9 @@ async fn preset_fails_the_writes_of_a_controller_and_not_those_of_its_test() {
     cluster
         .error(500, "POST", CONFIG_MAPS, &json!({"metadata": {"name": "a", "ownerReferences": [owner]}}))
         .await;
-    cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
-    cluster
-        .error(409, "PUT", OBJECT, &json!({"metadata": {"name": "a", "finalizers": ["example.com/a"]}}))
-        .await;
+    let created = cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
+    let metadata = json!({"name": "a", "resourceVersion": created.meta_text("resourceVersion"), "finalizers": ["example.com/a"]});
+    cluster.error(409, "PUT", OBJECT, &json!({"metadata": metadata})).await;
 }
 
 #[tokio::test]
@@ -106,7 +108,7 @@ async fn no_request_turns_faults_on_and_no_reachable_server_has_them() {
     assert_eq!(cluster.status("PUT", FAULTS, "rules: [{fault: serverError}]").await, 404);
     cluster.ok("GET", CONFIG_MAPS, "").await;
 
-    let server = Apiserver::start_with_env(&[MEMORY, "--bind-address=0.0.0.0"], &[("PINTLE_FAULTS", "none")]);
-    let (code, log) = server.ended().await;
-    assert!(code != Some(0) && log.contains("can't listen on 0.0.0.0"), "{log}");
+    let mut command = tokio::process::Command::new(pintle());
+    command.args(["apiserver", MEMORY, "--advertise-address=127.0.0.1"]).env("PINTLE_FAULTS", "none");
+    program::run(command, "", Duration::from_secs(120)).await.assert_failure("can't listen on 0.0.0.0");
 }

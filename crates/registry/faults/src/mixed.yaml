@@ -11,9 +11,13 @@ rules:
 - {fault: conflict, controllerWrites: true, verbs: [update], probability: 0.1}
 - {fault: tooManyRequests, controllerWrites: true, probability: 0.02}
 
-# These users are never a test's, so their other requests fail too.
-- {fault: serverError, users: &controllers ['system:serviceaccount:*', 'system:kube-*'], probability: 0.02}
-- {fault: lostResponse, users: *controllers, probability: 0.05}
+# These users are never a test's, so their other changes fail too. Their reads and creates get only 429, because programs
+# such as kube-controller-manager exit if one of those fails at their start.
+- fault: serverError
+  users: &controllers ['system:serviceaccount:*', 'system:kube-*']
+  verbs: &changes [update, patch, delete]
+  probability: 0.03
+- {fault: lostResponse, users: *controllers, verbs: *changes, probability: 0.05}
 - {fault: conflict, users: *controllers, verbs: [update], probability: 0.05}
 - {fault: tooManyRequests, users: *controllers, probability: 0.01}
 

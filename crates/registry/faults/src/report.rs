@@ -44,7 +44,7 @@ pub struct Injection {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "API faults with seed {}:", self.seed)?;
+        writeln!(f, "Injected API faults (the current seed is {}):", self.seed)?;
         for Injection { time, fault, request } in &self.injections {
             writeln!(f, "{time}  {fault:15}  {request}")?;
         }

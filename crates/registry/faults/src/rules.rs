@@ -66,7 +66,7 @@ pub struct Rule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Fault {
-    /// Another client writes the object first, and the request gets 409.
+    /// Another client writes the object first, so a request with a resourceVersion gets 409.
     Conflict,
     /// 429, with `Retry-After`.
     TooManyRequests,
@@ -148,7 +148,10 @@ impl Rules {
         }
         let value = yaml::parse(text).map_err(|error| InvalidRules(error.to_string()))?.value;
         if value.as_map().is_none() {
-            return Err(InvalidRules("expected a document such as `rules: [{fault: conflict}]`".to_owned()));
+            return Err(InvalidRules(
+                "expected a document such as `rules: [{fault: conflict}]`, `rules: []` or `preset: mixed`"
+                    .to_owned(),
+            ));
         }
 
         let Document { seed, preset, mut rules } =
@@ -201,6 +204,12 @@ impl Rule {
             (true, None) => return Err(format!("{fault} needs a duration, such as 500ms")),
             (false, Some(_)) => return Err(format!("{fault} has no duration")),
             _ => {}
+        }
+
+        let mut patterns =
+            [&self.users, &self.resources, &self.namespaces, &self.names].into_iter().flatten();
+        if let Some(pattern) = patterns.find(|pattern| pattern.matches('*').count() > 1) {
+            return Err(format!("{pattern:?} has more than one *"));
         }
 
         let mut possible = fault.verbs().to_vec();
@@ -279,7 +288,7 @@ impl Fault {
             Fault::TooManyRequests | Fault::ServerError | Fault::Delay => {
                 &["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"]
             }
-            Fault::Conflict => &["update", "patch", "delete"],
+            Fault::Conflict => &["update", "patch"],
             Fault::LostResponse => &["create", "update", "patch", "delete", "deletecollection"],
             Fault::WatchLag | Fault::WatchEnd | Fault::WatchExpiry => &["watch"],
             Fault::StaleList => &["list"],

@@ -18,16 +18,12 @@ use pintle_transport::Response;
 use pintle_watchcache::ResourceView;
 use std::sync::{Arc, OnceLock};
 
-/// Controllers compare this text, so nothing is added to it.
-const MODIFIED: &str =
-    "the object has been modified; please apply your changes to the latest version and try again";
-
 /// The faults of one request, as an extension of its head.
 pub(crate) struct RequestFaults {
     faults: Arc<Faults>,
     request: Request,
-    /// Whether there is an object that another client could write first.
-    may_conflict: bool,
+    /// The object that another client could write first.
+    stored: Option<StoredObject>,
     /// Set once the request has turned out to be a controller's write. All its attempts get the same fault.
     of_controller_write: OnceLock<Option<Chosen>>,
 }
@@ -50,32 +46,21 @@ pub(super) async fn inject(
     let own = Arc::new(RequestFaults {
         faults: Arc::clone(faults),
         request: describe(&request),
-        may_conflict: stored.is_some(),
+        stored,
         of_controller_write: OnceLock::new(),
     });
     Arc::make_mut(&mut request.received.head).extensions.insert(Arc::clone(&own));
 
     let early = faults.choose(&own.request, |rule| !rule.controller_writes && own.can_come_first(rule));
-    let outcome = match own.carry_out(early, endpoint).await {
-        Ok(()) => handle(request).await,
-        Err(status) => Err(status),
-    };
+    own.carry_out(early).await?;
+    let response = handle(request).await?;
 
-    let of_controller_write = own.of_controller_write.get().copied();
-    let mut chosen = early.into_iter().chain(of_controller_write.flatten());
-    if let Some(stored) = stored
-        && chosen.any(|chosen| chosen.fault == Fault::Conflict)
-    {
-        stored.write_again().await?;
-    }
-
-    let response = outcome?;
     let is_stored = view.is_some() && response.status().is_success();
     let lost = faults.choose(&own.request, |rule| {
-        let is_selected = !rule.controller_writes || of_controller_write.is_some();
+        let is_selected = !rule.controller_writes || own.of_controller_write.get().is_some();
         rule.fault == Fault::LostResponse && is_stored && is_selected
     });
-    own.carry_out(lost, endpoint).await?;
+    own.carry_out(lost).await?;
     Ok(response)
 }
 
@@ -86,9 +71,17 @@ impl RequestFaults {
         head.extensions.get()
     }
 
-    /// Chooses one of these faults, or none.
-    pub(crate) fn choose(&self, possible: &[Fault]) -> Option<Chosen> {
-        self.faults.choose(&self.request, |rule| possible.contains(&rule.fault))
+    /// Decides whether a list that may be stale is.
+    pub(crate) fn chooses_stale_list(&self) -> bool {
+        self.faults.choose(&self.request, |rule| rule.fault == Fault::StaleList).is_some()
+    }
+
+    /// Chooses the fault for an event in a namespace. Most controllers watch all namespaces at once.
+    pub(crate) fn choose_for_event(&self, namespace: &str) -> Option<Chosen> {
+        let request = Request { namespace: namespace.to_owned(), ..self.request.clone() };
+        self.faults.choose(&request, |rule| {
+            matches!(rule.fault, Fault::WatchLag | Fault::WatchEnd | Fault::WatchExpiry)
+        })
     }
 
     /// Applies the rules with `controllerWrites`, now that the new object is known.
@@ -107,35 +100,34 @@ impl RequestFaults {
         let chosen = self.of_controller_write.get_or_init(|| {
             self.faults.choose(&self.request, |rule| rule.controller_writes && self.can_come_first(rule))
         });
-        self.carry_out(*chosen, endpoint).await
+        self.carry_out(*chosen).await
     }
 
     /// Whether the fault of a rule can happen before the request has an effect.
     fn can_come_first(&self, rule: &Rule) -> bool {
         match rule.fault {
-            Fault::Conflict => self.may_conflict,
+            Fault::Conflict => self.stored.is_some(),
             fault => matches!(fault, Fault::TooManyRequests | Fault::ServerError | Fault::Delay),
         }
     }
 
-    /// Waits for a delay, or returns the error of another fault.
-    async fn carry_out(&self, chosen: Option<Chosen>, endpoint: &ResourceEndpoint) -> Result<(), Status> {
+    async fn carry_out(&self, chosen: Option<Chosen>) -> Result<(), Status> {
         let Some(Chosen { fault, duration }) = chosen else { return Ok(()) };
-        Err(match fault {
-            Fault::Conflict => Status::conflict(&endpoint.group_resource(), &self.request.name, MODIFIED),
-            Fault::TooManyRequests => Status::too_many_requests("too many requests (injected fault)", 1),
-            Fault::ServerError => Status::internal("injected fault"),
+        match fault {
+            Fault::Conflict => self.stored.as_ref().expect("a conflict needs an object").write_again().await,
+            Fault::TooManyRequests => Err(Status::too_many_requests("too many requests (injected fault)", 1)),
+            Fault::ServerError => Err(Status::internal("injected fault")),
             Fault::LostResponse => {
-                Status::timeout("request did not complete within requested timeout (injected fault)", 0)
+                Err(Status::timeout("request did not complete within requested timeout (injected fault)", 0))
             }
             Fault::Delay => {
                 tokio::time::sleep(duration).await;
-                return Ok(());
+                Ok(())
             }
             Fault::WatchLag | Fault::WatchEnd | Fault::WatchExpiry | Fault::StaleList => {
                 unreachable!("lists and watches choose these faults themselves")
             }
-        })
+        }
     }
 }
 
@@ -166,31 +158,31 @@ fn describe(request: &Authorized) -> Request {
 }
 
 /// The object that a request is about to change.
-struct StoredObject<'a> {
-    view: &'a ResourceView,
+struct StoredObject {
+    view: ResourceView,
     found: KeyValue,
 }
 
-impl<'a> StoredObject<'a> {
+impl StoredObject {
     async fn read(
-        view: &'a ResourceView,
+        view: &ResourceView,
         endpoint: &ResourceEndpoint,
         info: &RequestInfo,
-    ) -> Result<Option<StoredObject<'a>>, Status> {
-        if !matches!(info.verb.as_str(), "update" | "patch" | "delete") {
+    ) -> Result<Option<StoredObject>, Status> {
+        if !matches!(info.verb.as_str(), "update" | "patch") {
             return Ok(None);
         }
         let key = KeyRange::key(view.key(endpoint.namespace_of(info), &info.name));
         let response =
             view.storage().range(RangeRequest::new(key)).await.map_err(|error| storage_status(&error))?;
-        Ok(response.kvs.into_iter().next().map(|found| StoredObject { view, found }))
+        Ok(response.kvs.into_iter().next().map(|found| StoredObject { view: view.clone(), found }))
     }
 
-    /// Gives it a new resourceVersion, unless another write has done that. A real conflict always comes with an event, and
-    /// a correct controller may rely on that event in place of a retry.
-    async fn write_again(self) -> Result<(), Status> {
+    /// Gives it a new resourceVersion, unless another write has done that. So the conflict is a real one: it fails only a
+    /// request with a precondition, and it comes with the event on which a controller may rely in place of a retry.
+    async fn write_again(&self) -> Result<(), Status> {
         let value = self.found.bytes().map_err(Status::internal)?.clone();
-        let key = self.found.key;
+        let key = self.found.key.clone();
         let put = match self.found.lease {
             Some(lease) => Op::put_leased(key.clone(), value, lease),
             None => Op::put(key.clone(), value),

@@ -6,7 +6,6 @@ use crate::request::faults::RequestFaults;
 use crate::request::respond::{Negotiated, ResponseEncoder};
 use crate::server::Server;
 use pintle_auth::Authorized;
-use pintle_faults::Fault;
 use pintle_meta::{Status, Value};
 use pintle_resources::{ResourceEndpoint, cache_status, decode_entry};
 use pintle_transport::Response;
@@ -33,7 +32,7 @@ pub(super) async fn list(
     let read_page = async {
         if let Some(faults) = RequestFaults::of(server, &request.received.head)
             && let Some(stale) = Box::pin(list_query.read_before_last_change()).await?
-            && faults.choose(&[Fault::StaleList]).is_some()
+            && faults.chooses_stale_list()
         {
             return list_query.page(stale).await;
         }

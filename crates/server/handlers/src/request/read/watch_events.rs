@@ -202,7 +202,7 @@ impl WatchEvents {
 
             let bytes = match self.watcher.poll_next(cx) {
                 Poll::Ready(Delivery::Event(event)) if self.faults.is_some() => {
-                    self.inject_fault(event);
+                    self.inject_fault(&event);
                     continue;
                 }
                 Poll::Ready(Delivery::Event(event))
@@ -240,15 +240,14 @@ impl WatchEvents {
 
     /// Makes the event the unfinished one, unless a fault ends the watch. Initial events get no fault, or a long list
     /// would never be complete.
-    fn inject_fault(&mut self, event: WatchEvent) {
-        let received = event.received;
-        let converted = self.convert(event);
-        let (Some(faults), Some(received)) = (&self.faults, received) else {
+    fn inject_fault(&mut self, event: &WatchEvent) {
+        let converted = self.convert(event.clone());
+        let (Some(faults), Some(received)) = (&self.faults, event.received) else {
             self.unfinished = Some(converted);
             return;
         };
 
-        match faults.choose(&[Fault::WatchLag, Fault::WatchEnd, Fault::WatchExpiry]) {
+        match faults.choose_for_event(event.entry.namespace()) {
             None => self.unfinished = Some(converted),
             Some(Chosen { fault: Fault::WatchEnd, .. }) => self.is_over = true,
             Some(Chosen { fault: Fault::WatchExpiry, .. }) => {
