@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use crate::entry::{Entry, IndexedField};
 use crate::event::EventKind;
 
-/// Estimated size of a change without its entries.
-const OVERHEAD: usize = 144;
+/// Estimated size of a change without its entries, and with its part of the index of changes.
+const OVERHEAD: usize = 200;
 
 #[derive(Debug)]
 pub(crate) struct Change {

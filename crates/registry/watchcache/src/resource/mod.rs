@@ -6,6 +6,7 @@
 //!         |    label index    label value -> keys                         lists with a label selector use it
 //!         |--> checkpoints    the map as of some recent revisions         lists at a past revision start from one
 //!         |--> ring buffer    recent changes, previous and current entry  watchers read it from their positions
+//!         |    change index   name or field value -> changes              a watcher that is behind skips the others
 //!         '--> watcher index  scope -> idle watchers                      woken by matching changes
 //! ```
 //!
@@ -13,6 +14,7 @@
 //! called.
 
 mod change;
+mod change_index;
 mod checkpoints;
 mod entry_map;
 mod group_key;

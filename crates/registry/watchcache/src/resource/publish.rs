@@ -108,7 +108,7 @@ impl ResourceCache {
 impl State {
     fn append(&mut self, change: Change, woken: &mut Vec<Arc<WatcherState>>) {
         let change = Arc::new(change);
-        if let Some(seq) = self.ring.push(Arc::clone(&change)) {
+        if let Some(seq) = self.ring.push(Arc::clone(&change), self.map.fields()) {
             self.watchers.publish(&change, seq, self.map.fields(), woken);
         }
     }

@@ -57,7 +57,7 @@ impl ResourceCache {
             if *state.map.fields() != fields {
                 state.reset_ring(state.ring.floor(), woken);
             }
-            state.ring.extend(changes);
+            state.ring.extend(changes, state.map.fields());
         });
 
         // Storage may have been restored, and its revisions may have other objects now.
@@ -138,7 +138,7 @@ impl ResourceCache {
             state.map = map;
             state.applied = state.applied.max(applied);
             state.ring.reset(state.ring.floor().max(floor));
-            state.ring.extend(changes);
+            state.ring.extend(changes, state.map.fields());
         });
         has_all_values
     }
@@ -195,7 +195,10 @@ impl ResourceCache {
             let without_cached_fields =
                 |change: Arc<Change>| change.with_entries(change.current.clone(), change.previous.clone());
             let changes = state.ring.drain();
-            state.ring.extend(changes.into_iter().map(|change| Arc::new(without_cached_fields(change))));
+            state.ring.extend(
+                changes.into_iter().map(|change| Arc::new(without_cached_fields(change))),
+                state.map.fields(),
+            );
         });
     }
 }
@@ -224,7 +227,7 @@ impl State {
         let mut changes = Vec::new();
         for change in self.ring.drain() {
             if !range.contains(change.either().key()) {
-                self.ring.push(change);
+                self.ring.push(change, self.map.fields());
                 continue;
             }
 

@@ -5,6 +5,7 @@
 //! budget of their own, so that they take no room from the changes.
 
 use super::change::Change;
+use super::change_index::ChangeIndex;
 use super::group_key::GroupKey;
 use super::horizons::{Horizon, Horizons};
 use super::spare_capacity;
@@ -37,6 +38,7 @@ pub(crate) type Seq = u64;
 #[derive(Debug)]
 pub(crate) struct Ring {
     slots: VecDeque<Slot>,
+    by_key: ChangeIndex,
     /// Sequence number of the oldest change.
     first: Seq,
     /// Every change after this revision is included.
@@ -74,6 +76,7 @@ impl Ring {
     pub(crate) fn new(cached: bool) -> Ring {
         Ring {
             slots: VecDeque::new(),
+            by_key: ChangeIndex::default(),
             first: 0,
             floor: Revision::ZERO,
             horizons: Horizons::default(),
@@ -104,7 +107,7 @@ impl Ring {
 
     /// Adds a change. It is ignored if it is not after `floor`, which happens when the ring buffer was reset within its
     /// revision.
-    pub(crate) fn push(&mut self, change: Arc<Change>) -> Option<Seq> {
+    pub(crate) fn push(&mut self, change: Arc<Change>, fields: &[IndexedField]) -> Option<Seq> {
         if change.revision <= self.floor {
             return None;
         }
@@ -114,14 +117,15 @@ impl Ring {
 
         self.drop_old_encoded(change.received);
         self.change_bytes += change.size(self.cached);
+        self.by_key.insert(&change, self.next(), fields);
         self.slots.push_back(Slot { change, events: Vec::new() });
         Some(self.next() - 1)
     }
 
     /// Adds changes without waking watchers.
-    pub(crate) fn extend(&mut self, changes: impl IntoIterator<Item = Arc<Change>>) {
+    pub(crate) fn extend(&mut self, changes: impl IntoIterator<Item = Arc<Change>>, fields: &[IndexedField]) {
         for change in changes {
-            self.push(change);
+            self.push(change, fields);
         }
     }
 
@@ -138,6 +142,7 @@ impl Ring {
             }
 
             self.horizons.note_dropped(change, self.first + 1, fields);
+            self.by_key.remove(change, self.first, fields);
             self.floor = change.revision;
             self.change_bytes -= change.size(self.cached);
             self.encoded_bytes -= events.iter().map(Encoded::size).sum::<usize>();
@@ -249,6 +254,11 @@ impl Ring {
     /// Number of the first kept change after `revision`, or of the next change if there is none.
     pub(crate) fn first_after(&self, revision: Revision) -> Seq {
         self.first + self.slots.partition_point(|slot| slot.change.revision <= revision) as u64
+    }
+
+    /// Number of the first change from `first` on that may concern a name or the value of a field, or else of the next change.
+    pub(crate) fn first_concerning(&self, key: GroupKey, first: Seq) -> Seq {
+        self.by_key.next(key, first).unwrap_or(self.next())
     }
 
     /// How far back it has every change of some objects.
@@ -373,7 +383,7 @@ mod tests {
                 version: 1,
                 lease: None,
             };
-            ring.push(Arc::new(Change::new(revision, Some(Entry::transient(kv, 5)), None)));
+            ring.push(Arc::new(Change::new(revision, Some(Entry::transient(kv, 5)), None)), &[]);
         }
 
         ring.shrink(ring.change_bytes() / 10 * 9, Duration::ZERO, &[]);

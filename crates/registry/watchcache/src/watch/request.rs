@@ -115,6 +115,14 @@ impl WatchScope {
         Some((position, value))
     }
 
+    /// The key under which a ring buffer finds all changes in scope, if there is one.
+    pub(crate) fn change_key(&self, fields: &[IndexedField]) -> Option<GroupKey> {
+        match &self.name {
+            Some(name) => Some(GroupKey::name(name.as_bytes())),
+            None => self.field_of(fields).map(|(position, value)| GroupKey::field(position, value)),
+        }
+    }
+
     /// How far back the ring buffer has every change of the objects in scope that have these labels.
     pub(crate) fn horizon(&self, state: &State, labels: Option<&LabelHint>) -> Horizon {
         let horizons = state.ring.horizons();

@@ -248,17 +248,25 @@ impl Watcher {
                 return Scan::Ended(EndReason::Stopped);
             }
 
-            for seq in position..end.min(position + limit) {
+            let mut seq = position;
+            for _ in 0..limit {
+                if seq >= end {
+                    break;
+                }
                 let change =
                     state.ring.get(seq).expect("the ring buffer holds changes that it has not dropped");
                 let selected = self.scope.select(change, self.field, &group.fields);
                 // A watch that starts at a future revision skips the changes up to it.
                 if change.revision <= *after || selected.kind().is_none() {
+                    seq = match self.scope.change_key(&group.fields) {
+                        Some(key) => state.ring.first_concerning(key, seq + 1),
+                        None => seq + 1,
+                    };
                     continue;
                 }
 
                 match visit(&state.ring, seq, change, selected) {
-                    Visit::Skip => {}
+                    Visit::Skip => seq += 1,
                     Visit::Take(found) => {
                         self.advance_to(seq + 1, end);
                         return Scan::Found(found);
@@ -270,7 +278,7 @@ impl Watcher {
                 }
             }
 
-            let is_active = self.advance_to(position + limit, end);
+            let is_active = self.advance_to(seq, end);
             if is_active { Scan::Continue } else { Scan::Idle }
         })
     }

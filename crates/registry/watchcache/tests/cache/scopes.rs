@@ -1,6 +1,7 @@
 //! Scopes: which changes wake a watcher, and which objects a list returns.
 
-use pintle_watchcache::{Freshness, ListRequest, Start, WatchRequest, WatchScope};
+use futures_util::FutureExt;
+use pintle_watchcache::{Delivery, Freshness, ListRequest, Start, WatchRequest, WatchScope};
 
 use crate::fixture::{Fixture, drain, live, names, pod, settle};
 
@@ -115,4 +116,26 @@ async fn dropped_watchers_are_removed() {
     }
     let stats = fixture.cache.stats();
     assert_eq!((stats.watchers, stats.idle_watchers), (0, 0));
+}
+
+/// One poll looks at no more than 16,384 changes.
+#[tokio::test(start_paused = true)]
+async fn resumed_watch_of_a_node_skips_the_changes_of_other_nodes() {
+    let fixture = Fixture::new().await;
+    let pods = fixture.pods();
+    let before = fixture.put("/registry/pods/a/own", pod("a", "n1")).await;
+    for _ in 0..17 {
+        for _ in 0..1000 {
+            fixture.put("/registry/pods/a/other", pod("a", "n2")).await;
+        }
+        settle(&pods).await;
+    }
+    let moved_away = fixture.put("/registry/pods/a/own", pod("a", "n3")).await;
+    settle(&pods).await;
+
+    for scope in [WatchScope::field("spec.nodeName", "n1"), WatchScope::namespace("a").named("own")] {
+        let mut watcher = pods.watch(WatchRequest::new(Start::After(before)).scope(scope)).await.unwrap();
+        let first = watcher.next().now_or_never();
+        assert!(matches!(&first, Some(Delivery::Event(event)) if event.revision == moved_away), "{first:?}");
+    }
 }

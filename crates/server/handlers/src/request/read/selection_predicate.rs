@@ -125,12 +125,27 @@ impl SelectionPredicate {
         let namespace =
             if namespace.is_empty() { self.fields.exact("metadata.namespace") } else { Some(namespace) };
         let namespace = namespace.filter(|namespace| !namespace.is_empty()).map(Str::from);
-        WatchScope { namespace, name, field: self.indexed() }
+        WatchScope { namespace, name, field: self.first_required(self.narrow_fields()) }
     }
 
-    /// Indexed field that has to have one value, and this value.
+    /// The indexed field and the value by which a list looks its objects up.
     pub(crate) fn indexed(&self) -> Option<(Str, Str)> {
-        for indexed in self.indexed.iter() {
+        self.first_required(if self.labels.is_everything() { &self.indexed } else { self.narrow_fields() })
+    }
+
+    /// The indexed fields that select fewer objects than a label or a namespace does. The node of a Pod does, and its
+    /// phase does not.
+    fn narrow_fields(&self) -> &[IndexedField] {
+        if self.endpoint.resource.is_custom() {
+            &self.indexed
+        } else {
+            self.indexed.get(..1).unwrap_or_default()
+        }
+    }
+
+    /// The first of these fields that has to have one value, and this value.
+    fn first_required(&self, fields: &[IndexedField]) -> Option<(Str, Str)> {
+        for indexed in fields {
             for selectable in &self.endpoint.version().selectable_fields {
                 if selectable.field == indexed.name
                     && let Some(value) = self.fields.exact(&selectable.label)
