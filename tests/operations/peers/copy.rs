@@ -22,8 +22,8 @@ use std::time::Duration;
 
 const WIDGETS: &str = "/apis/example.com/v1/widgets";
 const LIMIT_RANGES: &str = "/api/v1/namespaces/default/limitranges";
-const ENCRYPTION: &str = "{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets], \
-    providers: [{aescbc: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]}";
+const ENCRYPTION: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources: [{resources: [secrets], \
+    providers: [{aescbc: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]";
 /// The original writes these at any time, so a list of them is not that of the copied moment.
 const RESTLESS: [&str; 2] = ["apiserver-", "v1.metrics.example.com"];
 

@@ -33,7 +33,7 @@ const REFUSED_FLAGS: [&str; 4] =
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct CopyArgs {
     #[command(flatten)]
-    source: SourceArgs,
+    pub(super) source: SourceArgs,
     /// Let the copy connect to a webhook, extension server or kubelet: HOST or HOST:PORT, where a Service is
     /// NAME.NAMESPACE.svc; append =HOST:PORT to connect there in its place; can be repeated
     #[arg(long, value_name = "ADDRESS", help_heading = HEADING)]

@@ -258,7 +258,7 @@ impl Prepared<'_> {
     fn new(args: &DevArgs) -> Result<Prepared<'_>, Failure> {
         let user_flags = UserFlags::parse(&args.apiserver_flags)?;
         let has_own_storage = !args.no_archive || args.in_memory || args.reset || args.cluster().is_some();
-        if user_flags.has("etcd-servers") && has_own_storage {
+        if user_flags.has("etcd-servers") && has_own_storage && args.copy.source.from.is_none() {
             let message = "--etcd-servers can't follow `--` while `pintle dev` has its own storage\n\
                            help: set --no-archive, and none of --in-memory, --reset and --nodes; or run `pintle apiserver`";
             return Err(Failure::Usage(message.to_owned()));

@@ -288,6 +288,11 @@ impl BackupKeys {
         })
     }
 
+    /// Whether damage would have been noticed. The database file of an etcd member has no checksum of its values.
+    pub fn is_verified(&self) -> bool {
+        self.content.hashed || self.content.etcd.is_none()
+    }
+
     /// All existing keys, unordered.
     pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.current.last.iter().flat_map(|last| last.keys()).map(|key| &key[..])

@@ -76,7 +76,10 @@ impl Source {
 
     pub(super) fn describe_moment(&self) -> String {
         match self {
-            Source::Snapshot(keys) => format!("revision {}", keys.revision),
+            Source::Snapshot(keys) if keys.is_verified() => format!("revision {}", keys.revision),
+            Source::Snapshot(keys) => {
+                format!("revision {}; that file has no checksum, so it may be damaged", keys.revision)
+            }
             Source::Archive(state) => match state.moment.uncertain_since {
                 Some(since) => format!("{}; it may lack changes after {since}", state.moment),
                 None => state.moment.to_string(),

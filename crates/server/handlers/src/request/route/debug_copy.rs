@@ -134,7 +134,10 @@ fn unconvertible_versions(services: &ClusterServices, crd: &Value) -> Vec<String
 
 fn unavailable_extension(services: &ClusterServices, api_service: &Value) -> Vec<String> {
     match services.refused_address(&api_service["spec"]) {
-        Some(address) => vec![format!("  {address}: the APIService {} is unavailable", api_service.name())],
+        Some(address) => vec![format!(
+            "  {address}: the APIService {} is unavailable, and blocks the deletion of namespaces",
+            api_service.name()
+        )],
         None => Vec::new(),
     }
 }
