@@ -237,8 +237,10 @@ async fn create(target: Target<'_>, step: &mut Step, owners: &finish::Owners) ->
                 !object.owner_references().is_empty() && live.owner_references() == object.owner_references();
             if step.former.is("ReplicaSet") && has_same_owner {
                 // Its Deployment was faster, and knew nothing of a rollout that was under way.
-                let patch =
-                    Value::from([("spec", Value::from([("replicas", object["spec"]["replicas"].clone())]))]);
+                let patch = Value::from([
+                    ("metadata", Value::from([("uid", live.uid().into())])),
+                    ("spec", Value::from([("replicas", object["spec"]["replicas"].clone())])),
+                ]);
                 step.live = Some(target.patch(&step.former.path()?, &patch).await?);
                 return Ok(());
             }
