@@ -65,7 +65,10 @@ cluster_copy:
   - (cd .pintle/storage && pintle ctl --endpoints "unix://$PWD/etcd.sock" snapshot save ../../snapshot.db) && gzip snapshot.db
   - sleep 3 && moment=$(date -u +%FT%T.%3NZ) && kubectl delete configmap prices
   - ln -s .pintle/storage-archive archive && cp .pintle/pki/archive.key .
-  check: [kubectl get clusterrole/cluster-admin configmap/prices]
+  check:
+  - kubectl get clusterrole/cluster-admin configmap/prices
+  - gunzip snapshot.db.gz && python3 -m zipfile -c snapshot.zip archive.key snapshot.db
+  - pintle dev --from snapshot.zip --data-dir zipped && kubectl get configmap/prices --kubeconfig zipped/kubeconfig
 
 admission:
   page: docs/guides/admission.md
