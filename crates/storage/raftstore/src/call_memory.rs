@@ -137,15 +137,15 @@ impl CallMemory {
     /// # Errors
     /// As [`reserve`](Self::reserve).
     pub(crate) fn reserve_events(&self, bytes: usize) -> Result<(), NoMemory> {
-        if self.holds_many_events() {
-            // A frozen API server must not keep the share from the other API servers of its tenant.
-            self.flows.events.memory.note_shortage();
-            self.flows.small.memory.note_shortage();
-        }
         if !CallMemory::is_large(bytes) || bytes <= self.memory.reserved(Part::Response) {
             return self.reserve(Part::Response, bytes);
         }
-        self.check_share(&self.flows.events, self.share_for_events())?;
+
+        // A paused client must leave most of the share to the clients that read. Its further watches resume without a loss.
+        let is_new_buffer = !CallMemory::is_large(self.memory.reserved(Part::Response));
+        let is_behind = CallMemory::is_large(self.memory.unsent_on_connection());
+        let share = if is_new_buffer && is_behind { self.share() / 4 } else { self.share() };
+        self.check_share(&self.flows.events, share)?;
         self.memory.admit(&self.flows.events, Part::Response, bytes)
     }
 
@@ -181,19 +181,11 @@ impl CallMemory {
         self.memory.budget().nominal_limit() / USER_SHARE
     }
 
-    /// Watches get less than other calls. They resume without a loss, and closing some of them makes no room for other
-    /// tenants, because the remaining ones fill the share again.
-    fn share_for_events(&self) -> usize {
-        self.share() / 3
-    }
-
     /// Whether the client should give up large buffers that it does not need.
     pub(crate) fn is_tight(&self) -> bool {
-        self.holds_many_events() || self.memory.budget().is_tight()
-    }
-
-    fn holds_many_events(&self) -> bool {
-        self.flows.restricted.is_some() && self.flows.events.memory.held() > self.share_for_events() / 2
+        let holds_much =
+            self.flows.restricted.is_some() && self.flows.events.memory.held() > self.share() / 2;
+        holds_much || self.memory.budget().is_tight()
     }
 
     /// Raises a part of a call that may have had an effect.

@@ -52,8 +52,6 @@ pub struct MemoryBudget {
 #[derive(Debug, Default)]
 pub struct MemoryAccount {
     pub(super) held: AtomicUsize,
-    /// Whether the flow has run short of a share of its own since the last inspection.
-    pub(super) is_short: AtomicBool,
 }
 
 /// The budget has no room for this flow.
@@ -187,11 +185,6 @@ impl MemoryBudget {
 }
 
 impl MemoryAccount {
-    /// Lets the monitor close the stalled connections of the flow, because its other clients need their memory.
-    pub fn note_shortage(&self) {
-        self.is_short.store(true, Relaxed);
-    }
-
     /// Bytes that the requests and connections of the flow hold.
     pub fn held(&self) -> usize {
         self.held.load(Relaxed)

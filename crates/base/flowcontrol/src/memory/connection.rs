@@ -241,6 +241,11 @@ impl Activity {
         self.was_quiet.load(Relaxed) && self.is_quiet.load(Relaxed)
     }
 
+    /// All bytes that wait for the client.
+    pub(super) fn unsent_bytes(&self) -> usize {
+        self.unsent.iter().map(|bytes| bytes.load(Relaxed)).sum()
+    }
+
     /// Bytes that have waited for the client since the inspection before the last one.
     pub(super) fn stalled_bytes(&self) -> usize {
         if !self.was_stalled.load(Relaxed) {
@@ -257,7 +262,7 @@ const FREE_MIN: usize = 16;
 const FREE_GOAL: usize = 8;
 /// Connections whose sizes differ by less than this many bytes are closed in the order of their age.
 const SIZE_CLASS: usize = 256 * 1024;
-/// Unsent bytes from which a stalled connection is closed, if its flow or the whole process is short of memory.
+/// Unsent bytes from which any stalled connection is closed when the process is about to be killed.
 const STALLED_LARGE: usize = 64 * 1024;
 
 /// A flow with its connections, the oldest first.
@@ -358,16 +363,11 @@ impl MemoryBudget {
         victim
     }
 
-    /// Closes the connections on which much data is stalled, whatever their charge: data that was shared when it was
-    /// queued may be theirs alone by now. Unless `is_process_full`, only those of flows that have noted a shortage.
-    /// Returns the flow of one of them.
-    pub(super) fn close_stalled(&self, is_process_full: bool) -> Option<Arc<Flow>> {
-        let mut affected = self.open_connections();
-        affected.retain(|connection| is_process_full || connection.flow().memory.is_short.load(Relaxed));
-
+    /// Closes all connections on which much data is stalled, whatever their charge: data that was shared
+    /// when it was queued may be theirs alone by now. Returns the flow of one of them.
+    pub(super) fn close_stalled(&self) -> Option<Arc<Flow>> {
         let mut victim = None;
-        for connection in affected {
-            connection.flow().memory.is_short.store(false, Relaxed);
+        for connection in self.open_connections() {
             if !connection.is_closed() && connection.activity.stalled_bytes() >= STALLED_LARGE {
                 connection.close();
                 victim = Some(connection.flow());

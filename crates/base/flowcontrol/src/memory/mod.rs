@@ -15,7 +15,6 @@
 //!   also their connections.
 //! - The budget is exceeded by more than the margin: those of the heaviest flows, in any state.
 //! - The process uses more than seven eighths of the limit: all that left 64 KiB unread for a second.
-//! - A flow is short of a share of its own, as a tenant of storage can be: the same, in that flow.
 
 mod budget;
 mod connection;

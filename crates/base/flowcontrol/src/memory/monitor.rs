@@ -113,9 +113,8 @@ impl MemoryMonitor {
         gauge!(USED).set(self.budget.used() as f64);
 
         let mut victim = self.budget.reclaim();
-        if is_inspection_due {
-            let is_process_full = in_use > limit / 8 * 7;
-            let stalled = self.budget.close_stalled(is_process_full);
+        if is_inspection_due && in_use > limit / 8 * 7 {
+            let stalled = self.budget.close_stalled();
             victim = victim.or(stalled);
         }
 

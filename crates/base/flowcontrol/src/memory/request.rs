@@ -202,6 +202,11 @@ impl RequestMemory {
         has_room
     }
 
+    /// Bytes of all responses on its connection that wait for the client.
+    pub fn unsent_on_connection(&self) -> usize {
+        self.connection.activity.unsent_bytes()
+    }
+
     /// Whether its connection is being closed to free memory.
     pub fn has_lost_its_connection(&self) -> bool {
         self.connection.is_closed()

@@ -371,25 +371,10 @@ fn stalled_shared_data_is_closed_whatever_its_charge() {
     let budget = budget();
     let client = Client::admitted(&budget, &flow("watcher"), 0).unwrap();
     let _event = client.request.unsent(Bytes::from(vec![0; MIB]), true);
-    assert!(budget.close_stalled(true).is_none());
+    assert!(budget.close_stalled().is_none());
 
     inspect_twice(&budget);
-    assert!(budget.close_stalled(true).is_some() && client.is_closed());
-}
-
-#[test]
-fn flow_that_is_short_of_its_share_loses_only_its_stalled_connections() {
-    let budget = budget();
-    let tenant = flow("tenant");
-    let clients = [&tenant, &tenant, &flow("other")].map(|flow| Client::admitted(&budget, flow, 0).unwrap());
-    let _events =
-        [&clients[0], &clients[2]].map(|client| client.request.unsent(Bytes::from(vec![0; MIB]), false));
-    inspect_twice(&budget);
-    assert!(budget.close_stalled(false).is_none());
-
-    tenant.memory.note_shortage();
-    budget.close_stalled(false);
-    assert_eq!(clients.each_ref().map(Client::is_closed), [true, false, false]);
+    assert!(budget.close_stalled().is_some() && client.is_closed());
 }
 
 proptest! {
