@@ -64,6 +64,12 @@ impl ClusterCopy {
     ) -> Result<Option<ClusterCopy>, Failure> {
         let from = args.copy.source.from.as_deref().filter(|_| !restart::is_restarted());
         if from.is_none() && !directory.copy().exists() {
+            if directory.unfinished_copy().exists() {
+                return Err(Failure::with_help(
+                    "the copy in this data directory is incomplete",
+                    "repeat the start with --from",
+                ));
+            }
             if !args.copy.allow_address.is_empty() {
                 let message = "--allow-address is for the copy of a cluster\nhelp: add --from, or the --data-dir of a copy";
                 return Err(Failure::Usage(message.to_owned()));
@@ -126,7 +132,7 @@ impl ClusterCopy {
             Some((minor, count)) => format!(
                 "The version of the original is uncertain: its default ClusterRoles are closest to 1.{minor}, but {count} differ"
             ),
-            None => "The version of the original is unknown, because it has no readable default ClusterRoles"
+            None => "The version of the original is unknown, because its default ClusterRoles are missing or encrypted"
                 .to_owned(),
         };
         let changes = match options.controllers {

@@ -73,7 +73,7 @@ impl DataDir {
     /// # Errors
     /// That of `fill`, or of the file system.
     pub(super) fn create_copy(&self, fill: impl FnOnce(&Path) -> Result<(), Failure>) -> Result<(), Failure> {
-        let unfinished = self.copy().with_extension("unfinished");
+        let unfinished = self.unfinished_copy();
         self.remove(&unfinished)?;
         make_directory(&unfinished, HELP)?;
 
@@ -96,6 +96,11 @@ impl DataDir {
     /// Directory of the copy of a cluster.
     pub(super) fn copy(&self) -> PathBuf {
         self.path.join(COPY_DIRECTORY)
+    }
+
+    /// Directory of a copy that is being made, or whose making was interrupted.
+    pub(super) fn unfinished_copy(&self) -> PathBuf {
+        self.copy().with_extension("unfinished")
     }
 
     fn remove(&self, path: &Path) -> Result<(), Failure> {

@@ -126,7 +126,8 @@ pub(crate) struct DevArgs {
         num_args = 0..=1,
         require_equals = true,
         default_value_t = true,
-        default_missing_value = "true"
+        default_missing_value = "true",
+        hide_short_help = true
     )]
     front_proxy: bool,
     /// Run a cluster of processes with this number of storage members [default with --apiservers: 3]
@@ -137,7 +138,7 @@ pub(crate) struct DevArgs {
     apiservers: Option<u8>,
     /// Run a cluster of processes that keeps Events and Leases in a second storage cluster, with as many members as
     /// the first
-    #[arg(long, conflicts_with = "in_memory")]
+    #[arg(long, conflicts_with = "in_memory", hide_short_help = true)]
     second_storage: bool,
     /// Port to listen on; additional API servers use the following ports; 0 for any free port
     #[arg(long, default_value_t = 6443)]
