@@ -7,7 +7,6 @@ mod every_field;
 mod field_names;
 mod fixtures;
 mod generations;
-mod indexes;
 mod openapi;
 mod properties;
 mod protobuf;

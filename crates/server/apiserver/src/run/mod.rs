@@ -3,6 +3,7 @@
 mod authentication;
 mod authorization;
 mod cache_budget;
+mod cached_resources;
 mod connection_source;
 mod left_behind;
 mod list_metrics;
@@ -28,7 +29,6 @@ use pintle_auth::{
     AuthenticationFileError, AuthorizationFileError, AuthorizerError, KeyFileError, LastModes,
     PolicyFileError, Rbac, TokenFileError,
 };
-use pintle_catalog::catalog;
 use pintle_config::Config;
 use pintle_encryption::{ConfigError, Encryption};
 use pintle_flowcontrol::memory::MemoryMonitor;
@@ -38,14 +38,13 @@ use pintle_handlers::{
     ServerStorage, ShutdownSignals,
 };
 use pintle_meta::UngatedChange;
-use pintle_resources::{Aggregation, ClusterServices, indexed_field};
-use pintle_schema::resource::Storage as ResourceStorage;
+use pintle_resources::{Aggregation, ClusterServices};
 use pintle_sources::Sources;
 use pintle_storage::{Storage, StorageClusters};
 use pintle_telemetry::{ConfigReloads, Exporter, describe_metrics, revise_watch_metrics};
 use pintle_tls::TlsError;
 use pintle_transport::{KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections};
-use pintle_watchcache::{Config as CacheConfig, ResourceConfig, SeparatePrefix, WatchCache};
+use pintle_watchcache::{Config as CacheConfig, SeparatePrefix, WatchCache};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -337,8 +336,6 @@ async fn wait_started(server: &Server) {
 }
 
 fn cache_config(config: &Config) -> CacheConfig {
-    let stored = catalog().resources().iter().filter_map(|resource| resource.storage.as_ref());
-
     let mut defaults = CacheConfig::default();
     for prefix in &config.uncached_prefixes {
         defaults.separate_prefixes.push(SeparatePrefix { prefix: prefix.clone(), cached: false });
@@ -352,14 +349,9 @@ fn cache_config(config: &Config) -> CacheConfig {
         // them.
         page_size: if config.storage_in_process { PAGE_SIZE_IN_PROCESS } else { defaults.page_size },
         storage_prefix: config.storage_prefix.clone(),
-        resources: stored.map(resource_config).collect(),
+        resources: cached_resources::built_in(),
         values_own_their_buffers: config.storage_in_process,
         ring_bytes: config.watch_history_bytes.unwrap_or(defaults.ring_bytes),
         ..defaults
     }
-}
-
-fn resource_config(storage: &ResourceStorage) -> ResourceConfig {
-    let fields = storage.indexed.iter().map(|name| indexed_field(storage, name)).collect();
-    ResourceConfig { fields, ..ResourceConfig::new(storage.prefix.as_str()) }
 }
