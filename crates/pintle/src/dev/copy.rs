@@ -36,10 +36,10 @@ pub(super) struct CopyArgs {
     pub(super) source: SourceArgs,
     /// Let the copy connect to a webhook, extension server or kubelet: HOST or HOST:PORT, where a Service is
     /// NAME.NAMESPACE.svc; append =HOST:PORT to connect there in its place; can be repeated
-    #[arg(long, value_name = "ADDRESS", help_heading = HEADING)]
+    #[arg(long, value_name = "ADDRESS", help_heading = HEADING, hide_short_help = true)]
     allow_address: Vec<AllowedHost>,
     /// Let the copy change by itself: run the controllers, and update the default roles and other objects
-    #[arg(long, conflicts_with = "no_controllers", help_heading = HEADING)]
+    #[arg(long, conflicts_with = "no_controllers", help_heading = HEADING, hide_short_help = true)]
     controllers: bool,
 }
 

@@ -111,7 +111,7 @@ pub(crate) struct DevArgs {
     #[arg(long)]
     no_controllers: bool,
     /// Don't keep an archive of all changes in --data-dir, which covers up to a day and 128 MiB
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     no_archive: bool,
     /// Record requests in audit.log in --data-dir, with the bodies of writes, except those that may have
     /// credentials
@@ -147,7 +147,7 @@ pub(crate) struct DevArgs {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
     bind_address: IpAddr,
     /// Log level verbosity: up to 2 for operators, 3 to 5 for debugging, 6 and more for traces
-    #[arg(short, value_name = "LEVEL", default_value_t = 0)]
+    #[arg(short, value_name = "LEVEL", default_value_t = 0, hide_short_help = true)]
     v: u8,
     /// Inject API faults, to test controllers: mixed, mixed:SEED, a file with rules, or none until /debug/faults gets
     /// some [env: PINTLE_FAULTS]

@@ -24,6 +24,8 @@ use std::path::{Path, PathBuf};
 /// The heading of the flags in `--help`.
 pub const HEADING: &str = "Copy of a cluster";
 
+const DESCRIPTION_PATH: &str = "/debug/copy";
+
 /// Every cluster has this key below its prefix, and can't delete it.
 const LANDMARK: &str = "namespaces/kube-system";
 
@@ -39,16 +41,16 @@ pub struct SourceArgs {
     #[arg(long, value_name = "TIME", value_parser = Timestamp::parse, requires = "from", help_heading = HEADING)]
     at: Option<Timestamp>,
     /// Revision in the archive, in place of a time
-    #[arg(long, alias = "to-revision", value_name = "REVISION", requires = "from", conflicts_with = "at", help_heading = HEADING)]
+    #[arg(long, alias = "to-revision", value_name = "REVISION", requires = "from", conflicts_with = "at", help_heading = HEADING, hide_short_help = true)]
     at_revision: Option<u64>,
     /// Timeline in the archive, as `pintle ctl archive status` shows it
-    #[arg(long, value_name = "NUMBER", requires = "from", help_heading = HEADING)]
+    #[arg(long, value_name = "NUMBER", requires = "from", help_heading = HEADING, hide_short_help = true)]
     timeline: Option<u32>,
     /// File with the keys of the archive [env: PINTLE_ARCHIVE_KEY_FILE]
-    #[arg(long, value_name = "FILE", requires = "from", help_heading = HEADING)]
+    #[arg(long, value_name = "FILE", requires = "from", help_heading = HEADING, hide_short_help = true)]
     archive_key_file: Option<PathBuf>,
     /// Name of a tenant, or the --etcd-prefix of a cluster; needed only if the source has several
-    #[arg(long, value_name = "PREFIX", requires = "from", help_heading = HEADING)]
+    #[arg(long, value_name = "PREFIX", requires = "from", help_heading = HEADING, hide_short_help = true)]
     prefix: Option<String>,
 }
 
@@ -159,6 +161,6 @@ async fn choose_prefix(source: &Source, named: Option<&str>) -> Result<String, F
 /// If the request fails.
 pub async fn describe(kubeconfig: &Path) -> Result<String, Failure> {
     let client = ApiClient::of_kubeconfig(kubeconfig).map_err(failed)?;
-    let text = client.get("/debug/copy").await.map_err(failed)?;
+    let text = client.get(DESCRIPTION_PATH).await.map_err(failed)?;
     Ok(String::from_utf8_lossy(&text).lines().map(|line| printable(line) + "\n").collect())
 }

@@ -11,7 +11,8 @@ use zip::ZipArchive;
 /// Far more than any cluster has. It ends a file that would unpack without end.
 const BYTES_MAX: u64 = 128 << 30;
 const PACKED_HELP: &str = "the file may be cut or damaged; fetch it again, or take another snapshot";
-const SPACE_HELP: &str = "choose a --data-dir with space for four times the unpacked snapshot";
+const SPACE_HELP: &str =
+    "choose a --data-dir with space for the unpacked snapshot, and three times its objects";
 
 /// Unpacks a file whose `format` is gzip, zstd or zip. Returns false for another format.
 pub(super) fn unpack(format: &str, packed: &Path, unpacked: &Path) -> Result<bool, Failure> {
