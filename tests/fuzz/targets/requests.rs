@@ -136,6 +136,7 @@ fn requests(
 
 async fn own_server(stream: DuplexStream, recorder: Recorder, h2: bool) {
     let options = ServeOptions {
+        cpu: pintle_flowcontrol::cpu::CpuScheduler::for_current_runtime(),
         connections: Connections::default(),
         sources: Sources,
         phases: Default::default(),

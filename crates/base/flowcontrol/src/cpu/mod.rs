@@ -22,6 +22,7 @@
 
 mod account;
 mod body;
+mod events;
 mod queue;
 mod request;
 mod scheduler;
@@ -32,6 +33,7 @@ mod threads;
 
 pub use account::CpuAccount;
 pub use body::BodyCpu;
+pub use events::EventTurn;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
 pub use slice::{check_slice, count_sent, spawn_blocking, yield_to_cohort, yield_while_busy};

@@ -6,11 +6,12 @@
 
 use super::account::CpuAccount;
 use super::queue::{FairQueue, QueueSummary};
-use super::{SLICE, nanos};
+use super::{SLICE, events, nanos};
 use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize};
 use std::task::Waker;
 use std::thread::available_parallelism;
 use std::time::Duration;
@@ -31,13 +32,22 @@ struct Shared {
     /// Time for which short requests may go on after a wait without asking for a turn, in nanoseconds. Each
     /// batch renews it, so they delay other tasks by one more slice at most.
     allowance: AtomicI64,
+    event_turns: AtomicUsize,
     state: Mutex<State>,
 }
 
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) queue: FairQueue<Waker>,
+    /// The connections that wait to send watch events. They belong to no flow.
+    pub(super) with_events: VecDeque<Waker>,
     dispatchers: usize,
+}
+
+impl State {
+    fn waiters(&self) -> usize {
+        self.queue.len() + self.with_events.len()
+    }
 }
 
 impl CpuScheduler {
@@ -53,7 +63,7 @@ impl CpuScheduler {
 
         let queue = FairQueue::new();
         let summary = QueueSummary::of(&queue);
-        let state = State { queue, dispatchers: 0 };
+        let state = State { queue, with_events: VecDeque::new(), dispatchers: 0 };
 
         CpuScheduler(Arc::new(Shared {
             runtime,
@@ -61,6 +71,7 @@ impl CpuScheduler {
             load: Load::new(processors),
             summary,
             allowance: AtomicI64::new(0),
+            event_turns: AtomicUsize::new(0),
             state: Mutex::new(state),
         }))
     }
@@ -68,6 +79,11 @@ impl CpuScheduler {
     /// Whether requests have waited for turns for 10 ms without a break. Takes no lock.
     pub fn is_contended(&self) -> bool {
         self.0.summary.is_contended()
+    }
+
+    /// The number of [`EventTurn`](events::EventTurn)s that exist.
+    pub(super) fn event_turns(&self) -> &AtomicUsize {
+        &self.0.event_turns
     }
 
     /// Whether work of this account can run without waiting. Takes no lock.
@@ -122,7 +138,7 @@ impl CpuScheduler {
     pub(super) fn update_and_dispatch<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let (result, needs_dispatcher) = self.update(|state| {
             let result = change(state);
-            let needs_dispatcher = state.dispatchers < state.queue.len().min(self.0.threads);
+            let needs_dispatcher = state.dispatchers < state.waiters().min(self.0.threads);
             state.dispatchers += usize::from(needs_dispatcher);
             (result, needs_dispatcher)
         });
@@ -151,8 +167,11 @@ impl CpuScheduler {
             yield_now().await;
 
             let (batch, is_last) = self.update(|state| {
-                let batch = state.queue.next_batch(SLICE, |_, _| true);
-                let is_last = state.queue.len() == 0;
+                let mut batch = state.queue.next_batch(SLICE, |_, _| true);
+                let connections = state.with_events.len().min(events::BATCH_MAX);
+                batch.extend(state.with_events.drain(..connections));
+
+                let is_last = state.waiters() == 0;
                 // Under the same lock, so that the next waiter does not count on a dispatcher that is ending.
                 if is_last {
                     state.dispatchers -= 1;

@@ -107,6 +107,7 @@ mod tests {
         let (stream, server) = duplex(4096);
         let drain = drain.clone();
         let options = ServeOptions {
+            cpu: pintle_flowcontrol::cpu::CpuScheduler::for_current_runtime(),
             connections: Connections { age_max, ..Connections::default() },
             sources: Sources,
             phases: Default::default(),

@@ -60,15 +60,13 @@ pub struct ServeOptions {
     pub phases: ShutdownPhases,
     /// Memory that connections and their requests may take.
     pub memory: Arc<pintle_flowcontrol::memory::MemoryBudget>,
+    /// Handshakes and watch events take turns with the requests of this scheduler.
+    pub cpu: CpuScheduler,
 }
 
 /// Serves connections until the port has to close, then waits until all have ended or have to be closed.
-/// Handshakes take turns with the requests of the handler's scheduler.
-pub async fn serve<H>(listener: Listener, tls: ServerTls, options: ServeOptions, handler: H)
-where
-    H: Handler + AsRef<CpuScheduler>,
-{
-    let handshakes = Arc::new(Handshakes::new(handler.as_ref().clone()));
+pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: ServeOptions, handler: H) {
+    let handshakes = Arc::new(Handshakes::new(options.cpu.clone()));
     let options = Arc::new(options);
     let phases = &options.phases;
     let mut connections = JoinSet::new();

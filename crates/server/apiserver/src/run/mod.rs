@@ -269,6 +269,7 @@ async fn start_and_serve(
 
     // Last: no error can follow.
     let options = ServeOptions {
+        cpu: server.flows.cpu.clone(),
         memory: Arc::clone(&server.flows.memory),
         connections: server.config.connections,
         sources: server.sources,

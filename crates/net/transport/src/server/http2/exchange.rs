@@ -183,6 +183,7 @@ impl Exchange {
         }
         if is_long_running {
             self.delays_shutdown = None;
+            self.waker.set_long_running();
         }
 
         let head = ResponseHead { status, headers: &headers, date: &date::now(), content_length };

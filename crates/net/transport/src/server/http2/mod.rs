@@ -107,7 +107,7 @@ pub(super) async fn serve(
     memory: &Arc<ConnectionMemory>,
     drain: ConnectionDrain,
 ) -> Result<(), Error> {
-    let wakeups = Wakeups::default();
+    let wakeups = Wakeups::new(options.cpu.clone());
     let mut connection = Connection {
         socket: Socket::new(stream, wakeups.waker(Source::Socket), Arc::clone(&client.unsent_changes)),
         protocol: ServerConnection::new(Settings {
@@ -212,6 +212,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
             Source::Stream(id) => self.streams.push(id),
             Source::Socket => self.socket.set_readable(),
             Source::Signals => self.signals.set_woken(),
+            Source::EventTurn => {}
         });
     }
 

@@ -84,7 +84,13 @@ pub(super) fn data(bytes: impl Into<Bytes>) -> Result<Frame<Bytes>, BodyError> {
 }
 
 pub(super) fn options(connections: Connections) -> ServeOptions {
-    ServeOptions { connections, sources: Sources, phases: Default::default(), memory: Arc::default() }
+    ServeOptions {
+        cpu: pintle_flowcontrol::cpu::CpuScheduler::for_current_runtime(),
+        connections,
+        sources: Sources,
+        phases: Default::default(),
+        memory: Arc::default(),
+    }
 }
 
 /// Server side of one connection.
