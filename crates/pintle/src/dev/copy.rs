@@ -62,7 +62,7 @@ impl ClusterCopy {
         flags: &UserFlags,
         directory: &DataDir,
     ) -> Result<Option<ClusterCopy>, Failure> {
-        let from = args.copy.source.from.as_deref().filter(|_| !restart::is_restarted());
+        let from = if restart::is_restarted() { None } else { args.copy.source.from.as_deref() };
         if from.is_none() && !directory.copy().exists() {
             if directory.unfinished_copy().exists() {
                 return Err(Failure::with_help(

@@ -36,8 +36,9 @@ pub(super) async fn inject(
     mut request: Authorized,
     handle: impl FnOnce(Authorized) -> BoxFuture<'static, Result<Response, Status>>,
 ) -> Result<Response, Status> {
-    let view = endpoint.storage_prefix().map(|prefix| server.storage.cache.resource(prefix));
-    let view = view.filter(|_| request.received.query.first("dryRun").is_none());
+    let is_dry_run = request.received.query.first("dryRun").is_some();
+    let prefix = if is_dry_run { None } else { endpoint.storage_prefix() };
+    let view = prefix.map(|prefix| server.storage.cache.resource(prefix));
     let stored = match &view {
         Some(view) => StoredObject::read(view, endpoint, &request.received.info).await?,
         None => None,

@@ -68,7 +68,7 @@ pub struct Copied {
 /// The only member of the new storage.
 #[derive(Debug)]
 pub struct NewMember<'a> {
-    /// Its data directory, which must not exist. Temporary files are written beside it.
+    /// Its data directory, which must not exist. Temporary files are written to its parent directory.
     pub directory: &'a Path,
     /// Its name.
     pub name: &'a str,
