@@ -14,6 +14,11 @@ pub trait Filter: Send + Sync {
     fn label_hint(&self) -> Option<LabelHint> {
         None
     }
+
+    /// Whether an object that is stored with this value in an indexed field can be selected.
+    fn allows_field(&self, _name: &str, _value: &str) -> bool {
+        true
+    }
 }
 
 impl<F: Fn(&Entry) -> bool + Send + Sync> Filter for F {

@@ -17,6 +17,14 @@ pub struct FieldRequirement {
     pub value: Str,
 }
 
+impl FieldRequirement {
+    /// Whether the field may have this text.
+    pub fn allows(&self, text: &str) -> bool {
+        let is_equal = text == self.value.as_str();
+        is_equal != self.negated
+    }
+}
+
 /// Conditions that an object must all meet, sorted by their text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FieldSelector {
@@ -70,10 +78,7 @@ impl FieldSelector {
 
     /// Whether an object meets all conditions. `text_of` returns the text of a field, which is empty for absent fields.
     pub fn matches<T: AsRef<str>>(&self, mut text_of: impl FnMut(&str) -> T) -> bool {
-        self.requirements.iter().all(|term| {
-            let is_equal = text_of(&term.field).as_ref() == term.value.as_str();
-            is_equal != term.negated
-        })
+        self.requirements.iter().all(|term| term.allows(text_of(&term.field).as_ref()))
     }
 
     /// The only value that `field` may have, if a condition requires one.

@@ -3,7 +3,7 @@
 use super::ProtobufError;
 use super::decode::{Origin, Reader, fields};
 use super::encode::put;
-use super::wire::{FieldContent, ReverseWriter, TooDeep};
+use super::wire::{FieldContent, ReverseWriter, TooDeep, find};
 use crate::decode::set_field;
 use crate::types::Struct;
 use bytes::Bytes;
@@ -79,6 +79,11 @@ impl<'a> Envelope<'a> {
             }
         }
         Ok(envelope)
+    }
+
+    /// Finds the message in an envelope, and neither reads nor checks its other fields.
+    pub fn message(bytes: &[u8]) -> Option<&[u8]> {
+        find(bytes.strip_prefix(MAGIC)?, &[RAW])
     }
 
     fn read_type(&mut self, message: &[u8]) -> Result<(), ProtobufError> {

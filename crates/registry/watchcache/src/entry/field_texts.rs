@@ -78,7 +78,7 @@ impl IndexedField {
         if self.protobuf.is_empty() {
             return None;
         }
-        let found = protobuf::find(protobuf::enveloped(bytes)?, &self.protobuf)?;
+        let found = protobuf::find(protobuf::Envelope::message(bytes)?, &self.protobuf)?;
         std::str::from_utf8(found).ok().map(Str::from)
     }
 }

@@ -4,6 +4,7 @@ use super::{json, protobuf};
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::sync::{Arc, Weak};
 
@@ -43,32 +44,51 @@ impl<'a> Labels<'a> {
 
 /// Finds the labels. `None` if there are none.
 pub(super) fn scan(bytes: &[u8]) -> Option<Arc<LabelSet>> {
-    let labels = if bytes.starts_with(protobuf::MAGIC) { in_protobuf(bytes)? } else { in_json(bytes)? };
+    let mut labels = LabelSet::preallocated();
+    each_label(bytes, |key, value| labels.push(text(key), text(value)))?;
     if labels.len() == 0 { None } else { Some(labels.sorted().shared()) }
 }
 
-fn in_json(bytes: &[u8]) -> Option<LabelSet> {
+/// Reads the value that [`scan`] would find for a key that is not empty, and copies nothing.
+pub(super) fn read_one<T>(bytes: &[u8], wanted: &str, read: impl Fn(&str) -> T) -> Option<T> {
+    let mut found = None;
+    each_label(bytes, |key, value| {
+        if key == wanted.as_bytes() {
+            found = Some(read(text(value)));
+        }
+    })?;
+    found
+}
+
+/// Visits the key and the value of each label. Returns `None` if the labels are missing or invalid.
+fn each_label(bytes: &[u8], visit: impl FnMut(&[u8], &[u8])) -> Option<()> {
+    if bytes.starts_with(protobuf::MAGIC) { in_protobuf(bytes, visit) } else { in_json(bytes, visit) }
+}
+
+fn in_json(bytes: &[u8], mut visit: impl FnMut(&[u8], &[u8])) -> Option<()> {
     let object = json::find(bytes, &["metadata", "labels"])?;
     let mut members = json::Scanner::members(object)?;
 
-    let mut labels = LabelSet::preallocated();
     while let Some((key, value)) = members.next_member() {
         let value = value.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
-        labels.push(&json::text(key)?, &json::text(value)?);
+        visit(json::text(key)?.as_bytes(), json::text(value)?.as_bytes());
     }
-    Some(labels)
+    Some(())
 }
 
-fn in_protobuf(bytes: &[u8]) -> Option<LabelSet> {
-    let metadata = protobuf::find(protobuf::enveloped(bytes)?, &[METADATA])?;
+fn in_protobuf(bytes: &[u8], mut visit: impl FnMut(&[u8], &[u8])) -> Option<()> {
+    let metadata = protobuf::find(protobuf::Envelope::message(bytes)?, &[METADATA])?;
 
-    let mut labels = LabelSet::preallocated();
     for (_, entry) in protobuf::contents(metadata).filter(|(number, _)| *number == LABELS) {
         // Protobuf may leave out an empty key or value.
-        let text = |number| std::str::from_utf8(protobuf::find(entry, &[number]).unwrap_or_default());
-        labels.push(text(KEY).unwrap_or_default(), text(VALUE).unwrap_or_default());
+        let field = |number| protobuf::find(entry, &[number]).unwrap_or_default();
+        visit(field(KEY), field(VALUE));
     }
-    Some(labels)
+    Some(())
+}
+
+fn text(bytes: &[u8]) -> &str {
+    std::str::from_utf8(bytes).unwrap_or_default()
 }
 
 /// Number of slots for label sets that can be shared.
@@ -122,14 +142,13 @@ impl LabelSet {
         set
     }
 
-    /// API servers store labels in this order, but other writers to storage may not.
+    /// API servers store labels in this order, but other writers to storage may not. The last value of a key counts.
     fn sorted(self) -> LabelSet {
-        if self.iter().is_sorted_by_key(|(key, _)| key) {
+        if self.iter().is_sorted_by(|(first, _), (second, _)| first < second) {
             return self;
         }
 
-        let mut labels: Vec<_> = self.iter().collect();
-        labels.sort_by_key(|(key, _)| *key);
+        let labels: BTreeMap<_, _> = self.iter().collect();
         let mut sorted = LabelSet::default();
         for (key, value) in labels {
             sorted.push(key, value);
@@ -176,6 +195,9 @@ mod tests {
         let found = scan(bytes);
         let labels = Labels(found.as_deref());
         assert_eq!(labels.len(), labels.iter().count());
+        for key in ["a", "b", "a/b", "c", "no"] {
+            assert_eq!(read_one(bytes, key, str::to_owned).as_deref(), labels.get(key));
+        }
         labels.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }
 
@@ -222,7 +244,7 @@ mod tests {
         let pod = pod.unwrap();
 
         assert_eq!(scanned(&pod), owned(&[("a", "1"), ("b", "")]));
-        let raw = protobuf::enveloped(&pod).unwrap();
+        let raw = protobuf::Envelope::message(&pod).unwrap();
         assert_eq!(protobuf::find(raw, &[2, 10]), Some(&b"node-1"[..]));
     }
 
@@ -233,6 +255,8 @@ mod tests {
         assert_eq!(scanned(br#"{"metadata":{"labels":null}}"#), []);
         assert_eq!(scanned(br#"{"metadata":{}}"#), []);
         assert_eq!(scanned(b"garbage"), []);
+        assert_eq!(scanned(br#"{"metadata":{"labels":{"a":"1","b":2}}}"#), []);
+        assert_eq!(scanned(br#"{"metadata":{"labels":{"a":"1","a":"2","a":"3"}}}"#), owned(&[("a", "3")]));
     }
 
     #[test]

@@ -240,6 +240,14 @@ impl Entry {
         Labels(labels.as_deref())
     }
 
+    /// Reads the value of one label, and does not keep the [others](Self::labels) in memory.
+    pub(crate) fn read_label<T>(&self, key: &str, read: impl Fn(&str) -> T) -> Option<T> {
+        match self.derived.labels.get() {
+            Some(labels) => Labels(labels.as_deref()).get(key).map(read),
+            None => labels::read_one(self.value().ok()?, key, read),
+        }
+    }
+
     /// Whether the value can be served as it is stored, as far as readers have found out.
     pub fn verdict(&self) -> &Verdict {
         &self.derived.verdict
@@ -287,7 +295,7 @@ impl Entry {
     fn metadata_member(&self, (name, number): (&str, u32)) -> Option<&[u8]> {
         let bytes = self.value().ok()?;
         if bytes.starts_with(protobuf::MAGIC) {
-            return protobuf::find(protobuf::enveloped(bytes)?, &[1, number]);
+            return protobuf::find(protobuf::Envelope::message(bytes)?, &[1, number]);
         }
         json::find(bytes, &["metadata", name]).filter(|raw| *raw != b"null")
     }

@@ -1,20 +1,8 @@
 //! Lookups in stored protobuf without decoding it. The scan skips all fields that are not on the path.
 
-use pintle_schema::protobuf::Envelope;
-pub(super) use pintle_schema::protobuf::MAGIC;
+pub(super) use pintle_schema::protobuf::wire::find;
 use pintle_schema::protobuf::wire::{FieldContent, Fields};
-
-/// Object in the Kubernetes protobuf envelope. The caller has checked the magic number.
-pub(super) fn enveloped(bytes: &[u8]) -> Option<&[u8]> {
-    Envelope::read(bytes).ok().map(|envelope| envelope.raw)
-}
-
-/// Content of the length-delimited field at `path`. The last one of a repeated field.
-pub(super) fn find<'a>(message: &'a [u8], path: &[u32]) -> Option<&'a [u8]> {
-    path.iter().try_fold(message, |message, number| {
-        contents(message).filter(|(found, _)| found == number).map(|(_, content)| content).last()
-    })
-}
+pub(super) use pintle_schema::protobuf::{Envelope, MAGIC};
 
 /// Length-delimited fields of a message, in order. Stops at truncated bytes.
 pub(super) fn contents(message: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {

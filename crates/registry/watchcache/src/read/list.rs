@@ -50,7 +50,7 @@ impl ListRequest {
     fn snapshot_of(&self, revision: Revision, map: EntryMap) -> Snapshot {
         let lookup = self.field.as_ref().and_then(|(name, value)| {
             let index = map.fields().iter().position(|field| field.name == *name)?;
-            Some(IndexLookup::Field(index, value.clone()))
+            Some(IndexLookup::Field(index, vec![value.clone()]))
         });
         Snapshot::of_map(revision, self.range.clone(), lookup, map)
     }
@@ -142,7 +142,7 @@ impl ResourceView {
             self.index_labels(hint, &request.range).await;
         }
 
-        Ok(self.read_cache(request).await?.map(|cached| cached.for_filter(hint.as_ref())))
+        Ok(self.read_cache(request).await?.map(|cached| cached.for_filter(filter, hint.as_ref())))
     }
 
     /// Lists from the cache. Returns `None` if it is not fresh enough, and storage must be read.
@@ -214,7 +214,7 @@ impl ResourceView {
 const SCANNED_MAX: usize = 128;
 
 /// Bytes of objects that are indexed at a time, while no change can be published.
-const STEP_BYTES: usize = 64 << 10;
+const STEP_BYTES: usize = 512 << 10;
 
 impl ResourceView {
     /// Indexes the labels of `hint`, unless `range` is small. Concurrent callers share the work, and the next one

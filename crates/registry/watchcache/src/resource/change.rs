@@ -6,6 +6,7 @@ use pintle_meta::Str;
 use pintle_storage::Revision;
 use tokio::time::Instant;
 
+use super::group_key::GroupKey;
 use crate::entry::{Entry, IndexedField};
 use crate::event::EventKind;
 
@@ -120,6 +121,21 @@ impl Change {
             };
             indexed.iter().map(values).collect()
         })
+    }
+
+    /// Visits the key of each value that an indexed field has before or after the change.
+    pub(super) fn each_field_key(&self, indexed: &[IndexedField], mut visit: impl FnMut(GroupKey)) {
+        for (position, values) in self.fields(indexed).iter().enumerate() {
+            if let Some(current) = &values.current {
+                visit(GroupKey::field(position, current));
+            }
+            // The watchers of the old value get the change as a deletion.
+            if let Some(previous) = &values.previous
+                && values.previous != values.current
+            {
+                visit(GroupKey::field(position, previous));
+            }
+        }
     }
 
     /// Estimated bytes that only this change keeps alive. The map or the next change keeps the current entry, unless

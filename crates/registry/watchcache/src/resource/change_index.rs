@@ -36,10 +36,5 @@ fn each_key(change: &Change, fields: &[IndexedField], mut visit: impl FnMut(Grou
     }
 
     visit(GroupKey::name(change.name()));
-    for (position, values) in change.fields(fields).iter().enumerate() {
-        let former = values.previous.iter().filter(|_| values.previous != values.current);
-        for value in former.chain(&values.current) {
-            visit(GroupKey::field(position, value));
-        }
-    }
+    change.each_field_key(fields, visit);
 }

@@ -3,12 +3,17 @@
 
 use super::label_index::{LabelIndex, LabelIndexStats, LabelLookup};
 use crate::entry::{Entry, IndexedField};
-use crate::filter::LabelHint;
+use crate::filter::{Filter, LabelHint};
 use imbl::{HashMap, OrdMap, OrdSet};
 use pintle_meta::Str;
 use pintle_storage::KeyRange;
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::ops::Bound;
 use std::sync::Arc;
+
+/// Most values of an indexed field that a filter is asked about. A Pod has one of five phases.
+const ASKED_VALUES_MAX: usize = 16;
 
 /// Entries in key order, with their total size.
 #[derive(Clone, Debug, Default)]
@@ -85,16 +90,33 @@ impl EntryMap {
         found.into_iter().flatten().map(|(_, entry)| entry)
     }
 
-    /// Entries of a range with this value in an indexed field, in key order.
+    /// Entries of a range with one of these values in an indexed field, in key order.
     pub(crate) fn range_by<'a>(
         &'a self,
         field: usize,
-        value: &Str,
+        values: &[Str],
         range: &KeyRange,
     ) -> impl Iterator<Item = &'a Arc<Entry>> + use<'a> {
-        let keys = self.index.keys(field, value).zip(range.bounds());
-        let keys = keys.map(|(keys, bounds)| keys.range::<_, [u8]>(bounds));
-        keys.into_iter().flatten().filter_map(|key| self.entries.get(key))
+        let keys = |value| Some(self.index.keys(field, value)?.range::<_, [u8]>(range.bounds()?));
+        merged(values.iter().filter_map(keys).collect()).filter_map(|key| self.entries.get(key))
+    }
+
+    /// An indexed field by which `filter` rejects most entries, and the values that it allows. For
+    /// `status.phase!=Running`, these are the other phases that any Pod has.
+    pub(super) fn allowed_values(&self, filter: &dyn Filter) -> Option<(usize, Vec<Str>)> {
+        for (position, (field, keys)) in self.fields().iter().zip(&self.index.keys).enumerate() {
+            if keys.len() > ASKED_VALUES_MAX {
+                continue;
+            }
+
+            let allowed: Vec<_> =
+                keys.iter().filter(|(value, _)| filter.allows_field(&field.name, value)).collect();
+            let entries: usize = allowed.iter().map(|(_, keys)| keys.len()).sum();
+            if entries < self.len() / 2 {
+                return Some((position, allowed.into_iter().map(|(value, _)| value.clone()).collect()));
+            }
+        }
+        None
     }
 
     /// Entries of a range that a lookup in this map has found, in key order.
@@ -120,7 +142,7 @@ impl EntryMap {
     pub(super) fn index_labels(&mut self, hint: &LabelHint, lookup: u64, bytes: usize) -> bool {
         let Some((label, first)) = self.labels.add_labels(hint, lookup) else { return false };
         let missing = self.entries.range::<_, [u8]>((Bound::Included(&*first), Bound::Unbounded));
-        self.labels.extend(label, missing.map(|(_, entry)| &**entry), bytes);
+        self.labels.extend(label, missing.map(|(_, entry)| entry), bytes);
         true
     }
 
@@ -205,4 +227,27 @@ fn remove(keys: &mut HashMap<Str, OrdSet<Arc<[u8]>>>, value: &Str, key: &[u8]) {
     if with_value.is_empty() {
         keys.remove(value);
     }
+}
+
+/// The keys of sorted parts, in order and each once.
+pub(super) fn merged<'a>(
+    mut parts: Vec<impl Iterator<Item = &'a Arc<[u8]>>>,
+) -> impl Iterator<Item = &'a Arc<[u8]>> {
+    let mut heads: BinaryHeap<_> =
+        parts.iter_mut().enumerate().filter_map(|(part, keys)| Some(Reverse((keys.next()?, part)))).collect();
+    let mut last: Option<&'a Arc<[u8]>> = None;
+
+    std::iter::from_fn(move || {
+        loop {
+            let Reverse((key, part)) = heads.pop()?;
+            if let Some(next) = parts[part].next() {
+                heads.push(Reverse((next, part)));
+            }
+
+            if last != Some(key) {
+                last = Some(key);
+                return Some(key);
+            }
+        }
+    })
 }

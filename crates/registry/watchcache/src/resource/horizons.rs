@@ -15,7 +15,7 @@ use std::collections::HashMap;
 /// Values in one generation of a table. They just fit into a hash table with 2,048 slots, which takes 50 KB.
 const VALUES_MAX: usize = 1750;
 /// The same for indexed fields, whose table must have room for the nodes of a large cluster.
-const FIELD_VALUES_MAX: usize = 7000;
+const FIELD_VALUES_MAX: usize = 56_000;
 /// Memory of a hash table for each value of its capacity.
 const VALUE_BYTES: usize = 29;
 /// The bits of a hash that select the bucket in which a forgotten value leaves its horizon.
@@ -76,12 +76,7 @@ impl Horizons {
         self.note(GroupKey::namespace(change.namespace()), horizon);
         self.note(GroupKey::name(change.name()), horizon);
         self.note(GroupKey::object(change.namespace(), change.name()), horizon);
-
-        for (position, values) in change.fields(fields).iter().enumerate() {
-            for value in values.previous.iter().chain(&values.current) {
-                self.note(GroupKey::field(position, value), horizon);
-            }
-        }
+        change.each_field_key(fields, |key| self.note(key, horizon));
 
         for entry in change.previous.iter().chain(&change.current) {
             // Every selector selects it.

@@ -3,8 +3,6 @@
 //! A label is indexed once a list selects by it, so that writes and memory pay only for labels that are asked for.
 //! The index has hashes of values: it finds all matching objects, and the reader's filter rejects any others.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::hash::BuildHasher;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -15,10 +13,11 @@ use imbl::OrdSet;
 use pintle_meta::Str;
 use pintle_storage::KeyRange;
 
-use crate::entry::{Entry, Labels};
-use crate::filter::LabelHint;
+use super::entry_map::merged;
+use crate::entry::Entry;
+use crate::filter::{LabelHint, RequiredLabel};
 
-/// Most labels of a resource that are indexed.
+/// Most labels of a resource that are indexed. A label counts once for each [`Question`].
 const LABELS_MAX: usize = 16;
 
 /// Lookups after which a label that none of them has used makes room for another.
@@ -29,6 +28,9 @@ const VALUES_MAX: usize = 64;
 
 /// Most keys that are counted to find the requirement that the fewest objects meet.
 const COUNTED_MAX: usize = 1024;
+
+/// Most objects that are indexed at a time, however small they are.
+const STEP_OBJECTS: usize = 192;
 
 /// Stands for a label that only objects without any labels have. No real one has this name.
 const UNLABELED: &str = "";
@@ -46,12 +48,21 @@ pub(super) struct LabelIndex {
 #[derive(Clone, Debug)]
 struct IndexedLabel {
     name: Str,
-    /// Each object with the label is here twice: under its value, and under [`ValueHash::ANY`].
+    question: Question,
     keys: OrdSet<(ValueHash, Key)>,
     /// First key that may be missing; `None` if the index is complete.
     missing_from: Option<Key>,
     /// Number of the last lookup that asked for it. Shared by all copies of the map.
     last_lookup: Arc<AtomicU64>,
+}
+
+/// What the index of a label can answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Question {
+    /// Which objects have a certain value, as for `app=web`.
+    Value,
+    /// Which objects have the label, as for `app`. They are all under [`ValueHash::ANY`].
+    Presence,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,8 +72,7 @@ impl ValueHash {
     const ANY: ValueHash = ValueHash(0);
 
     fn of(value: &str) -> ValueHash {
-        // 0 is `ANY`.
-        ValueHash(FixedState::default().hash_one(value).max(1))
+        ValueHash(FixedState::default().hash_one(value))
     }
 }
 
@@ -88,19 +98,19 @@ impl LabelIndex {
     /// Updates the index after the entry of a key has changed.
     pub(super) fn replace(&mut self, before: Option<&Entry>, after: Option<&Entry>) {
         for label in &mut self.labels {
-            let old = before.and_then(|entry| value_of(entry.labels(), &label.name));
-            let new = after.and_then(|entry| value_of(entry.labels(), &label.name));
+            let old = before.and_then(|entry| label.value_of(entry));
+            let new = after.and_then(|entry| label.value_of(entry));
             if old == new {
                 continue;
             }
 
             if let Some((value, entry)) = old.zip(before) {
-                label.remove(value, entry);
-                self.writes += 2;
+                label.keys.remove(&(value, Arc::clone(entry.shared_key())));
+                self.writes += 1;
             }
             if let Some((value, entry)) = new.zip(after) {
-                label.insert(value, entry);
-                self.writes += 2;
+                label.keys.insert((value, Arc::clone(entry.shared_key())));
+                self.writes += 1;
             }
         }
     }
@@ -109,8 +119,8 @@ impl LabelIndex {
     pub(super) fn note_lookup(&self, hint: &LabelHint, number: u64) -> bool {
         let mut is_absent = false;
         let mut is_incomplete = false;
-        for name in label_names(hint) {
-            match self.find(name) {
+        for (name, question) in questions(hint) {
+            match self.find(name, question) {
                 Some((_, label)) => {
                     label.last_lookup.fetch_max(number, Ordering::Relaxed);
                     if label.missing_from.is_some() {
@@ -129,13 +139,14 @@ impl LabelIndex {
     /// Adds the labels of `hint` as far as there is room. Returns one of them that is incomplete, and the key from
     /// which [`extend`](Self::extend) has to be called for it.
     pub(super) fn add_labels(&mut self, hint: &LabelHint, number: u64) -> Option<(usize, Key)> {
-        for name in label_names(hint) {
-            if self.find(name).is_some() {
+        for (name, question) in questions(hint) {
+            if self.find(name, question).is_some() {
                 continue;
             }
 
             let added = IndexedLabel {
                 name: name.into(),
+                question,
                 keys: OrdSet::new(),
                 missing_from: Some(Key::default()),
                 last_lookup: Arc::new(AtomicU64::new(number)),
@@ -147,7 +158,7 @@ impl LabelIndex {
             }
         }
 
-        let mut labels = label_names(hint).filter_map(|name| self.find(name));
+        let mut labels = questions(hint).filter_map(|(name, question)| self.find(name, question));
         labels.find_map(|(position, label)| Some((position, label.missing_from.clone()?)))
     }
 
@@ -155,19 +166,26 @@ impl LabelIndex {
     pub(super) fn extend<'a>(
         &mut self,
         label: usize,
-        mut entries: impl Iterator<Item = &'a Entry>,
+        mut entries: impl Iterator<Item = &'a Arc<Entry>>,
         bytes: usize,
     ) {
         let label = &mut self.labels[label];
+        let mut step = Vec::new();
         let mut visited = 0;
-        for entry in entries.by_ref() {
-            if let Some(value) = value_of(entry.labels(), &label.name) {
-                label.insert(value, entry);
-            }
-
+        while visited < bytes
+            && step.len() < STEP_OBJECTS
+            && let Some(entry) = entries.next()
+        {
             visited += entry.size();
-            if visited >= bytes {
-                break;
+            step.push(entry);
+        }
+
+        for entry in &step {
+            entry.prefetch();
+        }
+        for entry in step {
+            if let Some(value) = label.value_of(entry) {
+                label.keys.insert((value, Arc::clone(entry.shared_key())));
             }
         }
 
@@ -183,18 +201,20 @@ impl LabelIndex {
     pub(super) fn lookup(&self, hint: &LabelHint, range: &KeyRange) -> Option<LabelLookup> {
         let mut unlabeled = None;
         if hint.includes_unlabeled {
-            unlabeled = Some(Part { label: self.complete(UNLABELED)?, value: ValueHash::ANY });
+            unlabeled =
+                Some(Part { label: self.complete(UNLABELED, Question::Presence)?, value: ValueHash::ANY });
         }
 
         let mut lookups = Vec::new();
         for required in &hint.required {
             // An incomplete index would miss objects. Any one requirement is enough, as selected objects meet all.
-            let Some(label) = self.complete(&required.key) else { continue };
-            let values = match &required.values {
-                Some(values) if values.len() <= VALUES_MAX => {
-                    values.iter().map(|value| ValueHash::of(value)).collect()
+            let question = question_of(required);
+            let Some(label) = self.complete(&required.key, question) else { continue };
+            let values = match question {
+                Question::Value => {
+                    required.values.iter().flatten().map(|value| ValueHash::of(value)).collect()
                 }
-                _ => vec![ValueHash::ANY],
+                Question::Presence => vec![ValueHash::ANY],
             };
             let parts = values.into_iter().map(|value| Part { label, value });
             lookups.push(LabelLookup(parts.chain(unlabeled).collect()));
@@ -234,27 +254,27 @@ impl LabelIndex {
         merged(parts)
     }
 
-    fn find(&self, name: &str) -> Option<(usize, &IndexedLabel)> {
-        self.labels.iter().enumerate().find(|(_, label)| label.name == name)
+    fn find(&self, name: &str, question: Question) -> Option<(usize, &IndexedLabel)> {
+        self.labels.iter().enumerate().find(|(_, label)| label.name == name && label.question == question)
     }
 
-    fn complete(&self, name: &str) -> Option<usize> {
-        let (position, label) = self.find(name)?;
+    fn complete(&self, name: &str, question: Question) -> Option<usize> {
+        let (position, label) = self.find(name, question)?;
         if label.missing_from.is_none() { Some(position) } else { None }
     }
 }
 
 impl IndexedLabel {
-    fn insert(&mut self, value: &str, entry: &Entry) {
-        for value in [ValueHash::ANY, ValueHash::of(value)] {
-            self.keys.insert((value, Arc::clone(entry.shared_key())));
+    /// The value under which an object is in this index, if it belongs there.
+    fn value_of(&self, entry: &Entry) -> Option<ValueHash> {
+        if self.name == UNLABELED {
+            return if entry.labels().is_empty() { Some(ValueHash::ANY) } else { None };
         }
-    }
 
-    fn remove(&mut self, value: &str, entry: &Entry) {
-        for value in [ValueHash::ANY, ValueHash::of(value)] {
-            self.keys.remove(&(value, Arc::clone(entry.shared_key())));
-        }
+        entry.read_label(&self.name, |value| match self.question {
+            Question::Value => ValueHash::of(value),
+            Question::Presence => ValueHash::ANY,
+        })
     }
 
     fn is_idle(&self, lookup: u64) -> bool {
@@ -278,36 +298,17 @@ impl IndexedLabel {
     }
 }
 
-/// Names of the labels that `hint` can use.
-fn label_names(hint: &LabelHint) -> impl Iterator<Item = &str> {
-    let unlabeled = if hint.includes_unlabeled { Some(UNLABELED) } else { None };
-    unlabeled.into_iter().chain(hint.required.iter().map(|required| required.key.as_str()))
+/// The indexes that `hint` can use, by the names of their labels.
+fn questions(hint: &LabelHint) -> impl Iterator<Item = (&str, Question)> {
+    let unlabeled = if hint.includes_unlabeled { Some((UNLABELED, Question::Presence)) } else { None };
+    unlabeled
+        .into_iter()
+        .chain(hint.required.iter().map(|required| (required.key.as_str(), question_of(required))))
 }
 
-fn value_of<'a>(labels: Labels<'a>, name: &str) -> Option<&'a str> {
-    if name != UNLABELED {
-        return labels.get(name);
+fn question_of(required: &RequiredLabel) -> Question {
+    match &required.values {
+        Some(values) if values.len() <= VALUES_MAX => Question::Value,
+        _ => Question::Presence,
     }
-    if labels.is_empty() { Some("") } else { None }
-}
-
-/// The keys of sorted parts, in order and each once.
-fn merged<'a>(mut parts: Vec<impl Iterator<Item = &'a Key>>) -> impl Iterator<Item = &'a Key> {
-    let mut heads: BinaryHeap<_> =
-        parts.iter_mut().enumerate().filter_map(|(part, keys)| Some(Reverse((keys.next()?, part)))).collect();
-    let mut last: Option<&'a Key> = None;
-
-    std::iter::from_fn(move || {
-        loop {
-            let Reverse((key, part)) = heads.pop()?;
-            if let Some(next) = parts[part].next() {
-                heads.push(Reverse((next, part)));
-            }
-
-            if last != Some(key) {
-                last = Some(key);
-                return Some(key);
-            }
-        }
-    })
 }

@@ -4,7 +4,7 @@ use super::entry_map::EntryMap;
 use super::label_index::LabelLookup;
 use crate::entry::Entry;
 use crate::error::{Error, Result};
-use crate::filter::LabelHint;
+use crate::filter::{Filter, LabelHint};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_meta::Str;
@@ -32,8 +32,8 @@ enum Entries {
 /// Objects that an index of the map finds.
 #[derive(Clone, Debug)]
 pub(crate) enum IndexLookup {
-    /// Those with this value in the indexed field at this position.
-    Field(usize, Str),
+    /// Those with one of these values in the indexed field at this position.
+    Field(usize, Vec<Str>),
     /// Those that a label selector can match, and perhaps others.
     Labels(LabelLookup),
 }
@@ -101,8 +101,8 @@ impl Snapshot {
         match &self.entries {
             Entries::Map(map, _) if map.len() == 0 => Within::Read([].iter()),
             Entries::Map(map, None) => Within::All(map.range(range)),
-            Entries::Map(map, Some(IndexLookup::Field(field, value))) => {
-                Within::Indexed(Box::new(map.range_by(*field, value, range)))
+            Entries::Map(map, Some(IndexLookup::Field(field, values))) => {
+                Within::Indexed(Box::new(map.range_by(*field, values, range)))
             }
             Entries::Map(map, Some(IndexLookup::Labels(lookup))) => {
                 Within::Indexed(Box::new(map.range_by_labels(lookup, range)))
@@ -135,14 +135,18 @@ impl Snapshot {
     }
 
     /// The list for a reader that has a filter, which also selects by the indexed field. It leaves out objects that
-    /// lack the labels of `hint`, and includes those whose labels and fields are unknown.
-    pub(crate) fn for_filter(mut self, hint: Option<&LabelHint>) -> Snapshot {
+    /// an index shows to be rejected, and includes those whose labels and fields are unknown.
+    pub(crate) fn for_filter(mut self, filter: Option<&dyn Filter>, hint: Option<&LabelHint>) -> Snapshot {
         let Entries::Map(map, lookup) = &mut self.entries else { return self };
         if map.unreadable() > 0 {
             // Every filter selects an opaque object, but no index finds it.
             *lookup = None;
         } else if lookup.is_none() {
-            *lookup = hint.and_then(|hint| map.label_lookup(hint, &self.range)).map(IndexLookup::Labels);
+            let by_labels = hint.and_then(|hint| map.label_lookup(hint, &self.range));
+            *lookup = by_labels.map(IndexLookup::Labels).or_else(|| {
+                let (field, values) = map.allowed_values(filter?)?;
+                Some(IndexLookup::Field(field, values))
+            });
         }
         self
     }

@@ -149,22 +149,11 @@ impl WatcherIndex {
         self.groups.keys().copied().filter(|key| key.index == index).for_each(visit);
     }
 
-    fn each_field_key(&self, change: &Change, fields: &[IndexedField], mut visit: impl FnMut(GroupKey)) {
+    fn each_field_key(&self, change: &Change, fields: &[IndexedField], visit: impl FnMut(GroupKey)) {
         if change.is_opaque() {
             self.each_key(Index::Field, visit);
-            return;
-        }
-
-        for (position, values) in change.fields(fields).iter().enumerate() {
-            if let Some(current) = &values.current {
-                visit(GroupKey::field(position, current));
-            }
-            // The watchers of the old value get the change as a deletion.
-            if let Some(previous) = &values.previous
-                && values.previous != values.current
-            {
-                visit(GroupKey::field(position, previous));
-            }
+        } else {
+            change.each_field_key(fields, visit);
         }
     }
 

@@ -70,6 +70,10 @@ impl Filter for InitialEventsFilter {
         self.filter.as_deref().is_none_or(|filter| passes(filter, entry))
     }
 
+    fn allows_field(&self, name: &str, value: &str) -> bool {
+        self.filter.as_ref().is_none_or(|filter| filter.allows_field(name, value))
+    }
+
     fn label_hint(&self) -> Option<LabelHint> {
         self.filter.as_ref()?.label_hint()
     }

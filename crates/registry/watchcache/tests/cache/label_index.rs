@@ -1,4 +1,4 @@
-//! Lists that use the index of labels return what those without it do, and visit no other objects.
+//! Lists that use an index of labels or fields return what those without it do, and visit no other objects.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,7 +10,7 @@ use pintle_testkit::random::Rng;
 use pintle_watchcache::{Entry, Filter, Freshness, LabelHint, ListRequest, ResourceView};
 use serde_json::json;
 
-use crate::fixture::{Fixture, settle};
+use crate::fixture::{Fixture, pod, settle};
 
 const OBJECTS: u64 = 400;
 
@@ -173,4 +173,35 @@ async fn labels_beyond_the_limit_are_selected_without_an_index() {
     let keys = listed(&pods, request.clone(), &selector).await;
     assert_eq!(selector.visited.load(Ordering::Relaxed), OBJECTS as usize);
     assert_eq!(keys, scanned(&pods, request, &selector).await);
+}
+
+/// Selects the Pods that are not on the node `n0`, and fails the test if it sees another.
+struct NotOnFirstNode;
+
+impl Filter for NotOnFirstNode {
+    fn matches(&self, entry: &Entry) -> bool {
+        assert_ne!(entry.value().unwrap(), &pod("web", "n0"));
+        true
+    }
+
+    fn allows_field(&self, name: &str, value: &str) -> bool {
+        name != "spec.nodeName" || value != "n0"
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn list_that_excludes_a_common_value_visits_only_the_others() {
+    let fixture = Fixture::new().await;
+    for number in 0..OBJECTS {
+        let node = if number % 3 == 0 { 1 + number % 5 } else { 0 };
+        fixture.put(&key_of(number), pod("web", &format!("n{node}"))).await;
+    }
+    let pods = fixture.pods();
+    let request = ListRequest::new(pods.range(Some("ns0")), Freshness::Latest);
+
+    let mut list = pods.read_list(&request, Some(Arc::new(NotOnFirstNode))).await.unwrap();
+    for number in (0..OBJECTS).step_by(6) {
+        assert_eq!(list.next().await.unwrap().unwrap().key(), key_of(number).as_bytes());
+    }
+    assert!(list.next().await.unwrap().is_none());
 }

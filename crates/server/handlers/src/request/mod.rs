@@ -38,7 +38,6 @@ use open_request::OpenRequest;
 use pintle_audit::NotStored;
 use pintle_auth::{Acting, Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
 use pintle_context::{Received, Warnings, handler_span};
-use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_flowcontrol::memory::RequestMemory;
 use pintle_flowcontrol::priority::Permit;
 use pintle_meta::Status;
@@ -73,12 +72,6 @@ impl Handler for RequestHandler {
             browser_headers.write(response.headers_mut());
             if is_head { response::without_body(response) } else { response }
         }
-    }
-}
-
-impl AsRef<CpuScheduler> for RequestHandler {
-    fn as_ref(&self) -> &CpuScheduler {
-        &self.0.flows.cpu
     }
 }
 

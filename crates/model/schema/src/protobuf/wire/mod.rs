@@ -3,7 +3,7 @@
 mod read;
 mod write;
 
-pub use read::{FieldContent, Fields, varint};
+pub use read::{FieldContent, Fields, find, varint};
 pub use write::{ReverseWriter, TooDeep, put_text, text_len};
 
 /// Maximum nesting of messages, for which the stack of a server has space. Only JSON schemas are recursive: a

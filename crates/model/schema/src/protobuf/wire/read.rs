@@ -132,6 +132,24 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
+/// The content of the length-delimited field at `path`, such as `[2, 10]` for the node of a Pod. The last one of a
+/// repeated field counts. The search in a message ends at truncated bytes.
+pub fn find<'a>(mut message: &'a [u8], path: &[u32]) -> Option<&'a [u8]> {
+    for wanted in path {
+        let mut found = None;
+        let mut fields = Fields::new(message);
+        while let Some(Ok((number, content))) = fields.next() {
+            if number == *wanted
+                && let FieldContent::Bytes(bytes) = content
+            {
+                found = Some(bytes);
+            }
+        }
+        message = found?;
+    }
+    Some(message)
+}
+
 /// Removes a varint from the start of `rest`.
 ///
 /// # Errors

@@ -125,12 +125,7 @@ impl SelectionPredicate {
         let namespace =
             if namespace.is_empty() { self.fields.exact("metadata.namespace") } else { Some(namespace) };
         let namespace = namespace.filter(|namespace| !namespace.is_empty()).map(Str::from);
-        WatchScope { namespace, name, field: self.first_required(self.narrow_fields()) }
-    }
-
-    /// The indexed field and the value by which a list looks its objects up.
-    pub(crate) fn indexed(&self) -> Option<(Str, Str)> {
-        self.first_required(if self.labels.is_everything() { &self.indexed } else { self.narrow_fields() })
+        WatchScope { namespace, name, field: self.indexed() }
     }
 
     /// The indexed fields that select fewer objects than a label or a namespace does. The node of a Pod does, and its
@@ -143,9 +138,9 @@ impl SelectionPredicate {
         }
     }
 
-    /// The first of these fields that has to have one value, and this value.
-    fn first_required(&self, fields: &[IndexedField]) -> Option<(Str, Str)> {
-        for indexed in fields {
+    /// The first narrow field that has to have one value, and this value.
+    pub(crate) fn indexed(&self) -> Option<(Str, Str)> {
+        for indexed in self.narrow_fields() {
             for selectable in &self.endpoint.version().selectable_fields {
                 if selectable.field == indexed.name
                     && let Some(value) = self.fields.exact(&selectable.label)
@@ -348,6 +343,11 @@ impl Filter for SelectionPredicate {
         // A selector may skip thousands of objects.
         check_slice();
         self.shard_matches(entry) && self.labels_match(entry) && self.fields_match(entry)
+    }
+
+    fn allows_field(&self, name: &str, value: &str) -> bool {
+        let mut terms = self.fields.requirements().iter().filter(|term| self.member(&term.field) == name);
+        terms.all(|term| term.allows(value))
     }
 
     fn label_hint(&self) -> Option<LabelHint> {

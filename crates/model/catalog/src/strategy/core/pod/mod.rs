@@ -97,7 +97,6 @@ impl Strategy for Pod {
     fn selectable_field(&self, object: &Value, field: &str) -> Option<String> {
         match field {
             "spec.hostNetwork" => Some((object["spec"]["hostNetwork"] == Value::Bool(true)).to_string()),
-            "status.podIP" => Some(first_ip(object).to_owned()),
             // Accepted in selectors, but it matches no pod.
             "status.podIPs" => Some(String::new()),
             _ => None,
