@@ -47,13 +47,6 @@ pub(super) struct NodeObjects {
     references: EntryMemo<PodReferences>,
 }
 
-/// Pods of a node.
-struct NodePods<'a> {
-    node: &'a str,
-    /// A list from storage also has the pods of all other nodes.
-    listed: Snapshot,
-}
-
 impl NodeObjects {
     pub(super) fn new(cache: &WatchCache) -> NodeObjects {
         let pods = CachedResource::new(cache, "", "pods");
@@ -115,10 +108,7 @@ impl NodeObjects {
             ObjectKind::ConfigMap
             | ObjectKind::ServiceAccount
             | ObjectKind::Claim
-            | ObjectKind::ResourceClaim => {
-                let pods = self.pods_of(node).await?;
-                self.is_referenced(&pods, kind, namespace, name)
-            }
+            | ObjectKind::ResourceClaim => self.is_referenced(node, kind, namespace, name).await,
         }
     }
 
@@ -134,37 +124,35 @@ impl NodeObjects {
         let Some(volume) = self.volumes.get("", name, Freshness::Any).await? else { return Ok(false) };
 
         let (namespace, claim) = claim_of(&volume);
-        let pods = self.pods_of(node).await?;
-        self.is_referenced(&pods, ObjectKind::Claim, namespace, claim)
+        self.is_referenced(node, ObjectKind::Claim, namespace, claim).await
     }
 
     async fn is_secret_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
-        let pods = self.pods_of(node).await?;
-        if self.is_referenced(&pods, ObjectKind::Secret, namespace, name)? {
+        if self.is_referenced(node, ObjectKind::Secret, namespace, name).await? {
             return Ok(true);
         }
 
-        self.is_secret_of_volume(&pods, namespace, name).await
+        self.is_secret_of_volume(node, namespace, name).await
     }
 
-    async fn pods_of<'a>(&self, node: &'a str) -> Result<NodePods<'a>, Status> {
-        let all = ListRequest::new(self.pods.view().range(None), Freshness::Any);
+    /// A list from storage also has the pods of all other nodes.
+    async fn pods_of(&self, node: &str, namespace: Option<&str>) -> Result<Snapshot, Status> {
+        let all = ListRequest::new(self.pods.view().range(namespace), Freshness::Any);
         let request = all.field(Some((NODE_NAME.into(), node.into())));
-        let listed = self.pods.view().list(request).await.map_err(cache_status)?;
-        Ok(NodePods { node, listed })
+        self.pods.view().list(request).await.map_err(cache_status)
     }
 
-    /// Whether one of the pods names the object. Only pods of its namespace are decoded, until one does.
-    fn is_referenced(
+    /// Whether one of the node's pods names the object. Only pods of its namespace are decoded, until one does.
+    async fn is_referenced(
         &self,
-        pods: &NodePods<'_>,
+        node: &str,
         kind: ObjectKind,
         namespace: &str,
         name: &str,
     ) -> Result<bool, Status> {
-        for entry in pods.listed.iter().filter(|entry| entry.namespace() == namespace) {
+        for entry in self.pods_of(node, Some(namespace)).await?.iter() {
             let pod = self.references(entry)?;
-            if pod.node == pods.node && pod.has(kind, namespace, name) {
+            if pod.node == node && pod.has(kind, namespace, name) {
                 return Ok(true);
             }
         }
@@ -185,16 +173,11 @@ impl NodeObjects {
 
     /// Whether a volume that is bound to a claim of the node's pods has the secret. The binding is `claimRef`
     /// of the volume: users write the `volumeName` of their claims.
-    async fn is_secret_of_volume(
-        &self,
-        pods: &NodePods<'_>,
-        namespace: &str,
-        name: &str,
-    ) -> Result<bool, Status> {
+    async fn is_secret_of_volume(&self, node: &str, namespace: &str, name: &str) -> Result<bool, Status> {
         let mut on_node = Vec::new();
-        for entry in pods.listed.iter() {
+        for entry in self.pods_of(node, None).await?.iter() {
             let pod = self.references(entry)?;
-            if pod.node == pods.node {
+            if pod.node == node {
                 on_node.push(pod);
             }
         }
