@@ -88,8 +88,8 @@ impl Client {
     }
 
     /// Adds headers to each request, such as those of impersonation.
-    pub(crate) fn with_headers(self, headers: HeaderMap) -> Client {
-        Client { headers: Arc::new(headers), ..self }
+    pub(crate) fn with_headers(self, headers: impl Into<Arc<HeaderMap>>) -> Client {
+        Client { headers: headers.into(), ..self }
     }
 
     /// Replaces a connection that has ended with one to `endpoint`.

@@ -93,6 +93,8 @@ pub(crate) enum Program {
 pub(crate) struct ControlPlane {
     apiservers: Vec<Process>,
     members: Vec<Process>,
+    /// The name and the flags of each of `members`.
+    member_flags: Vec<(String, Vec<String>)>,
     directory: TempDir,
     /// One for each API server.
     addresses: Vec<SocketAddr>,
@@ -123,6 +125,7 @@ impl ControlPlane {
         let mut plane = ControlPlane {
             apiservers: Vec::new(),
             members: Vec::new(),
+            member_flags: Vec::new(),
             directory: tempfile::Builder::new().prefix("pintle-bench-").permissions(private).tempdir()?,
             addresses: Vec::new(),
             shape_flags: Vec::new(),
@@ -165,10 +168,20 @@ impl ControlPlane {
 
     /// Runs `pintle ctl` on the first storage cluster, with the certificate that was issued for `root`.
     pub(crate) async fn ctl(&self, pintle: &Program, words: &str) -> Result<(), Failure> {
-        let urls = self.shape_flags.iter().find_map(|flag| flag.strip_prefix("--etcd-servers="));
+        self.ctl_at(pintle, &self.member_urls().join(","), words).await
+    }
+
+    /// The client URLs of the first storage cluster.
+    pub(crate) fn member_urls(&self) -> Vec<&str> {
+        let lists = self.shape_flags.iter().filter_map(|flag| flag.strip_prefix("--etcd-servers="));
+        lists.flat_map(|urls| urls.split(',')).collect()
+    }
+
+    /// Like [`ctl`](Self::ctl), for these members only.
+    pub(crate) async fn ctl_at(&self, pintle: &Program, urls: &str, words: &str) -> Result<(), Failure> {
         let mut command =
             pintle.command(&["ctl", "--cacert=server.crt", "--cert=root.crt", "--key=root.key"], "")?;
-        command.arg("--endpoints").args(urls).args(words.split(' ')).current_dir(self.directory.path());
+        command.arg("--endpoints").arg(urls).args(words.split(' ')).current_dir(self.directory.path());
 
         let output = tokio::process::Command::from(command).kill_on_drop(true).output().await?;
         if output.status.success() {
@@ -212,12 +225,28 @@ impl ControlPlane {
     /// The data directory of a member has its name.
     fn start_members(&mut self, program: &Program, cluster: &[Member], flags: &[&str]) -> io::Result<()> {
         for member in cluster {
-            let mut command = program.command(&["storage", "--disk-reserve-bytes=0"], "")?;
-            command.args(flags).args(member.flags(Path::new(&member.name), cluster));
+            let mut flags: Vec<String> = flags.iter().copied().map(str::to_owned).collect();
+            flags.extend(member.flags(Path::new(&member.name), cluster));
 
-            let process = self.spawn(&member.name, command)?;
-            self.members.push(process);
+            self.members.push(self.spawn_member(program, &member.name, &flags)?);
+            self.member_flags.push((member.name.clone(), flags));
         }
+        Ok(())
+    }
+
+    fn spawn_member(&self, program: &Program, name: &str, flags: &[String]) -> io::Result<Process> {
+        let mut command = program.command(&["storage", "--disk-reserve-bytes=0"], "")?;
+        command.args(flags);
+        self.spawn(name, command)
+    }
+
+    /// Stops the last member of Pintle, and starts it without its data. It then joins as a new member.
+    pub(crate) async fn replace_member(&mut self, pintle: &Program) -> io::Result<()> {
+        let (name, flags) = self.member_flags.last().expect("the storage is not embedded");
+        Process::stop_all(Vec::from_iter(self.members.pop()), Signal::TERM, STOP_TIMEOUT).await?;
+        tokio::fs::remove_dir_all(self.path(name)).await?;
+
+        self.members.push(self.spawn_member(pintle, name, flags)?);
         Ok(())
     }
 
@@ -305,7 +334,8 @@ impl ControlPlane {
         fs::write(self.path("server.key"), &self.credentials.key)
     }
 
-    fn spawn(&self, name: &str, mut command: Command) -> io::Result<Process> {
+    /// Starts a program in the working directory of the servers.
+    pub(crate) fn spawn(&self, name: &str, mut command: Command) -> io::Result<Process> {
         command.current_dir(self.directory.path());
         Process::spawn(command, Log::named(name, self.directory.path()))
     }

@@ -1,5 +1,5 @@
 //! Load generator for any Kubernetes API server: requests, lists, leases and watches, with the CPU time and memory of
-//! the server. It has a single thread, to leave the other cores to the server; only `flood-bench` and `matrix` add more.
+//! the server. It has a single thread, to leave the other cores to the server; only `flood-bench`, `large` and `matrix` add more.
 //!
 //! A command and its flags are in one module. All send their requests through `client`. Those that start their own
 //! servers do so with `control_plane`.
@@ -42,7 +42,7 @@ use api_bench::ApiBenchArgs;
 use args::{EndpointArgs, endpoint};
 use clap::{Parser, Subcommand};
 use cluster::ClusterArgs;
-use compare::{BareServer, CapacityArgs, CompareArgs, TenantsArgs};
+use compare::{BareServer, CapacityArgs, CompareArgs, EqualLoadArgs, LargeArgs, TenantsArgs};
 use crds::Crds;
 use failure::Failure;
 use fanout::{Fanout, Idle};
@@ -120,6 +120,10 @@ enum Work {
     Compare(CompareArgs),
     /// Start control planes, and find the largest cluster that each carries through the kill of an API server
     Capacity(CapacityArgs),
+    /// Start control planes in turn, and compare their CPU time, memory and latency for the same cluster
+    EqualLoad(EqualLoadArgs),
+    /// Start a control plane, and take a million Pods and a million watches through maintenance and a failure
+    Large(LargeArgs),
     /// Start many API servers on one storage, measure the cost of each, and let one flood the storage
     Tenants(TenantsArgs),
     /// One of the processes with which `compare` measures its limit
@@ -166,6 +170,8 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::Soak(soak) => return soak::run(soak, &args.endpoint, &args.report).await,
         Work::Compare(compare) => return run_comparison(compare::run(compare, &args.report), args).await,
         Work::Capacity(capacity) => return run_comparison(capacity.run(&args.report), args).await,
+        Work::Large(large) => return run_comparison(large.run(&args.report), args).await,
+        Work::EqualLoad(equal) => return run_comparison(equal.run(&args.report), args).await,
         Work::Tenants(tenants) => return run_comparison(tenants.run(&args.report), args).await,
         Work::BareServer(server) => {
             server.serve()?;

@@ -1,4 +1,4 @@
-//! A client with the identity of a component of Kubernetes, on a connection of its own.
+//! A client with the identity of a component of Kubernetes.
 
 use super::objectives::{Recorder, Scope};
 use crate::client::{Client, successful_body};
@@ -37,9 +37,11 @@ pub(super) enum Role {
     Kubelet(String),
 }
 
+#[derive(Clone)]
 pub(super) struct Actor {
     pub(super) role: Role,
-    client: Mutex<Client>,
+    headers: Arc<HeaderMap>,
+    client: Arc<Mutex<Client>>,
     /// The server to which a load balancer would send its next connection.
     fallback: ApiEndpoint,
     pub(super) recorder: Arc<Recorder>,
@@ -52,20 +54,24 @@ impl Actor {
         role: Role,
         recorder: &Arc<Recorder>,
     ) -> Result<Actor, Failure> {
-        let headers = role.headers().map_err(http::Error::from)?;
-        let client = Client::connect(endpoint).await?.with_headers(headers);
         Ok(Actor {
+            headers: Arc::new(role.headers().map_err(http::Error::from)?),
             role,
-            client: Mutex::new(client),
+            client: Arc::new(Mutex::new(Client::connect(endpoint).await?)),
             fallback: fallback.clone(),
             recorder: Arc::clone(recorder),
         })
     }
 
+    /// Another actor on the same connection.
+    pub(super) fn with_role(&self, role: Role) -> Result<Actor, Failure> {
+        Ok(Actor { headers: Arc::new(role.headers().map_err(http::Error::from)?), role, ..self.clone() })
+    }
+
     async fn client(&self) -> Result<Client, Failure> {
         let mut client = self.client.lock().await;
         client.reconnect_if_closed(&self.fallback).await?;
-        Ok(client.share())
+        Ok(client.share().with_headers(Arc::clone(&self.headers)))
     }
 
     /// Repeats a request after 429, so that the waits are part of its latency.

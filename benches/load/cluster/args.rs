@@ -50,6 +50,10 @@ impl ClusterArgs {
         }
     }
 
+    pub(crate) fn with_pod_rate(self, rate: f64) -> ClusterArgs {
+        ClusterArgs { pod_rate: Some(rate), ..self }
+    }
+
     pub(crate) fn describe(&self) -> String {
         let ClusterArgs { nodes, pods_per_node, .. } = self;
         format!("{nodes} nodes with {pods_per_node} Pods each, {} new Pods per second", self.pod_rate())

@@ -17,6 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 pub(super) const GET_LEASE: &str = "get a Lease";
+pub(super) const RENEW_LEASE: &str = "renew a Lease";
 /// The defaults of a kubelet.
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
 const STATUS_INTERVAL: Duration = Duration::from_secs(300);
@@ -71,15 +72,16 @@ impl Kubelet {
         Ok(Kubelet { actor, replacing: Mutex::new(()), node, first_lease })
     }
 
-    /// Reports until `end`. `phase` is between 0 and 1, and spreads the kubelets over the intervals.
-    pub(super) async fn report_regularly(&self, phase: f64, end: Instant) {
+    /// Reports until `end`. `phase` is between 0 and 1, and spreads the kubelets over the intervals. Those are `slowdown` times
+    /// as long as the defaults.
+    pub(super) async fn report_regularly(&self, phase: f64, slowdown: u32, end: Instant) {
         let ticks = |period: Duration| {
             let mut ticks = interval_at(Instant::now() + period.mul_f64(phase), period);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
             ticks
         };
-        let mut renewals = ticks(LEASE_INTERVAL);
-        let mut statuses = ticks(STATUS_INTERVAL);
+        let mut renewals = ticks(LEASE_INTERVAL * slowdown);
+        let mut statuses = ticks(STATUS_INTERVAL * slowdown);
 
         let mut latest = Some(self.first_lease.clone());
         for turn in 1.. {
@@ -101,7 +103,7 @@ impl Kubelet {
         };
 
         let update = Protobuf.update(path, &manifests::renewed(lease, turn))?;
-        *latest = Some(self.fetch("renew a Lease", &update).await?);
+        *latest = Some(self.fetch(RENEW_LEASE, &update).await?);
         Ok(())
     }
 

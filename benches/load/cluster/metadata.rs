@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use pintle_schema::protobuf::Envelope;
-use pintle_schema::protobuf::wire::{FieldContent, Fields};
+use pintle_schema::protobuf::wire::{FieldContent, Fields, find};
 
 /// The field of `ObjectMeta` in each kind.
 const METADATA: u32 = 1;
@@ -27,19 +27,23 @@ pub(super) fn uid(response: &[u8]) -> Result<&str, Failure> {
 
 /// The resourceVersion from which a watch resumes after this event. `None` for an error.
 pub(super) fn version_of_event(frame: &[u8]) -> Option<&str> {
-    let event = frame.get(FRAME_HEADER..)?;
-    if field(event, TYPE)? == b"ERROR" {
-        return None;
-    }
+    let (event_type, object) = split_event(frame)?;
+    if event_type == b"ERROR" { None } else { metadata_text(object, RESOURCE_VERSION) }
+}
 
-    let object = field(field(event, OBJECT)?, RAW)?;
-    metadata_text(object, RESOURCE_VERSION)
+/// The type of an event, and its object.
+pub(super) fn split_event(frame: &[u8]) -> Option<(&[u8], &[u8])> {
+    let event = frame.get(FRAME_HEADER..)?;
+    find(event, &[TYPE]).zip(find(event, &[OBJECT, RAW]))
+}
+
+pub(super) fn is_bookmark(frame: &[u8]) -> bool {
+    matches!(split_event(frame), Some((b"BOOKMARK", _)))
 }
 
 /// Whether an error event has the status 410.
 pub(super) fn is_expiry(frame: &[u8]) -> bool {
-    let object = frame.get(FRAME_HEADER..).and_then(|event| field(field(event, OBJECT)?, RAW));
-    let reason = object.and_then(|object| field(Envelope::read(object).ok()?.raw, REASON));
+    let reason = split_event(frame).and_then(|(_, object)| find(Envelope::message(object)?, &[REASON]));
     matches!(reason, Some(b"Expired" | b"Gone"))
 }
 
@@ -54,16 +58,7 @@ pub(super) fn read_list(response: &[u8], mut visit: impl FnMut(&[u8])) -> Option
 }
 
 fn metadata_text(object: &[u8], number: u32) -> Option<&str> {
-    let envelope = Envelope::read(object).ok()?;
-    let metadata = field(envelope.raw, METADATA)?;
-    str::from_utf8(field(metadata, number)?).ok()
-}
-
-fn field(message: &[u8], wanted: u32) -> Option<&[u8]> {
-    Fields::new(message).find_map(|field| match field {
-        Ok((number, FieldContent::Bytes(content))) if number == wanted => Some(content),
-        _ => None,
-    })
+    str::from_utf8(find(Envelope::message(object)?, &[METADATA, number])?).ok()
 }
 
 #[cfg(test)]

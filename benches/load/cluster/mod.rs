@@ -7,16 +7,21 @@ mod actor;
 mod args;
 mod churn;
 mod kubelet;
+mod large;
 mod layout;
 mod metadata;
 mod objectives;
+mod rollout;
 mod setup;
+mod steady;
 mod trial;
 mod watch;
 
 pub(crate) use actor::RETRIED;
 pub(crate) use args::ClusterArgs;
 pub(crate) use kubelet::LEASES;
+pub(crate) use large::{LargeCluster, Population};
+pub(crate) use steady::{SteadyCost, SteadyLoad};
 pub(crate) use trial::Trial;
 
 use crate::client::{Client, drain};
@@ -187,7 +192,7 @@ impl Cluster {
         for node in 0..self.layout.nodes {
             let cluster = Arc::clone(self);
             let phase = node as f64 / self.layout.nodes as f64;
-            background.spawn(async move { cluster.kubelets[node].report_regularly(phase, end).await });
+            background.spawn(async move { cluster.kubelets[node].report_regularly(phase, 1, end).await });
         }
         background.spawn(show_progress(seconds));
 

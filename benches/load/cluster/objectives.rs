@@ -102,6 +102,17 @@ impl Recorder {
         selected.map(|(_, histogram)| p99(histogram)).max().unwrap_or_default()
     }
 
+    /// The 99th percentile of all selected requests for single objects together.
+    pub(super) fn common_p99(&self, is_selected: impl Fn(&str) -> bool) -> Duration {
+        let mut all = Meter::histogram();
+        for ((scope, name), histogram) in self.latencies.lock().iter() {
+            if *scope == Scope::Object && is_selected(name) {
+                all += histogram;
+            }
+        }
+        p99(&all)
+    }
+
     /// Describes an objective that was missed, or else a request that has failed.
     pub(super) fn miss(&self) -> Option<String> {
         let too_slow = self.latencies.lock().iter().find_map(|((scope, name), histogram)| {
@@ -109,7 +120,12 @@ impl Recorder {
             (p99 > objective && !is_rare(name))
                 .then(|| format!("{name}: p99 is {p99:.1?}, above {objective:?}"))
         });
-        too_slow.or_else(|| self.first_error.lock().clone())
+        too_slow.or_else(|| self.first_error())
+    }
+
+    /// The first failure of a request that the kill does not explain.
+    pub(super) fn first_error(&self) -> Option<String> {
+        self.first_error.lock().clone()
     }
 
     /// Adds a line for each kind of request.

@@ -130,7 +130,7 @@ async fn observe_and_kill(
     ])
 }
 
-async fn observe(plane: &ControlPlane, duration: Duration) -> Result<Measured, Failure> {
+pub(super) async fn observe(plane: &ControlPlane, duration: Duration) -> Result<Measured, Failure> {
     let wait = async {
         sleep(duration).await;
         Ok(())

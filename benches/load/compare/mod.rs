@@ -1,7 +1,7 @@
 //! `pintle-load compare`: starts several API servers with the settings of production, and gives each the same load.
 //!
 //! The servers take turns within each row, so that a machine whose speed drifts affects all of them alike.
-//! The commands `capacity` and `tenants` name their servers and report their results in the same way.
+//! The commands `capacity`, `equal-load` and `tenants` name their servers and report their results in the same way.
 
 mod args;
 mod bare_raft;
@@ -10,7 +10,9 @@ mod baseline;
 mod capacity;
 mod chart;
 mod counter;
+mod equal_load;
 mod fairness;
+mod large;
 mod results;
 mod rows;
 mod server;
@@ -20,6 +22,8 @@ mod worker;
 pub(crate) use args::CompareArgs;
 pub(crate) use bare_raft::BareServer;
 pub(crate) use capacity::CapacityArgs;
+pub(crate) use equal_load::EqualLoadArgs;
+pub(crate) use large::LargeArgs;
 pub(crate) use tenants::TenantsArgs;
 
 use crate::args::EndpointArgs;
@@ -67,7 +71,7 @@ pub(crate) fn reject_flags_of_other_commands(
     }
     if !report.pids.is_empty() || report.plot.is_some() || report.allow_errors {
         return Err(Failure::Wrong(
-            "this command does not take --pid, --plot or --allow-errors\nhelp: compare and capacity have --chart"
+            "this command does not take --pid, --plot or --allow-errors\nhelp: compare, capacity and large have --chart"
                 .to_owned(),
         ));
     }

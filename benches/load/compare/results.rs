@@ -161,7 +161,7 @@ impl Results {
 }
 
 /// The first and the last column are text, the others numbers.
-fn align(rows: &[Vec<String>]) -> String {
+pub(super) fn align(rows: &[Vec<String>]) -> String {
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
 
     let mut table = String::new();

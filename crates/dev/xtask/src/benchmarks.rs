@@ -32,6 +32,11 @@ pub(crate) fn run_briefly() -> Outcome {
     let flags = "capacity --nodes=4 --pods-per-node=1 --seconds=3";
     program::run(benchmark("pintle-load", flags)?.arg(&server))?;
 
+    let flags = "equal-load --nodes=4 --pods-per-node=1 --pod-rate=0.5 --warm-up=0 --seconds=2 --runs=1";
+    program::run(benchmark("pintle-load", flags)?.arg(&server))?;
+
+    program::run(benchmark("pintle-load", "large --pods=100")?.arg(&server))?;
+
     program::run(&mut benchmark("storage-bench", "--rows=put-1,get-1 --seconds=1 --repeats=1 --only=pintle")?)
 }
 
