@@ -8,7 +8,7 @@ pub(crate) use population::Population;
 use super::actor::{Actor, Role};
 use super::kubelet::Kubelet;
 use super::objectives::Recorder;
-use super::{CONCURRENT_STARTS, reserve_files};
+use super::reserve_files;
 use crate::failure::Failure;
 use crate::progress::{bar, for_each};
 use parking_lot::Mutex;
@@ -17,7 +17,7 @@ use population::{CONCURRENT_WRITES, app_of, node_name};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use watcher::{Position, Subject, Watcher, Watchers};
@@ -57,14 +57,16 @@ impl LargeCluster {
         };
         let count = nodes.div_ceil(NODES_PER_CONNECTION);
         reserve_files(count)?;
-        let connections = for_each(count, CONCURRENT_STARTS, "connections", &connect).await?;
+        // A server closes a connection that stays idle, so each is opened by its first kubelet.
+        let connections: Vec<_> = (0..count).map(|_| OnceCell::new()).collect();
 
         let watchers =
             Arc::new(Watchers { events: AtomicU64::new(0), resuming: Semaphore::new(CONCURRENT_OPENS) });
         let tasks = Mutex::new(JoinSet::new());
         let start_kubelet = async |node: usize| {
-            let actor =
-                Arc::new(connections[node / NODES_PER_CONNECTION].with_role(Role::Kubelet(node_name(node)))?);
+            let number = node / NODES_PER_CONNECTION;
+            let connection = connections[number].get_or_try_init(|| connect(number)).await?;
+            let actor = Arc::new(connection.with_role(Role::Kubelet(node_name(node)))?);
             let kubelet = Kubelet::register(Arc::clone(&actor), node_name(node)).await?;
             let phase = node as f64 / nodes as f64;
             tasks.lock().spawn(async move {
@@ -92,19 +94,15 @@ impl LargeCluster {
         self.operator.recorder.killed.get_or_init(Instant::now);
     }
 
-    /// Changes each watched object this many times, and waits until all watchers have the events.
-    pub(crate) async fn deliver(&mut self, events: u32) -> Result<(), Failure> {
+    /// Changes each watched object once, and waits until all watchers have the events.
+    pub(crate) async fn deliver(&mut self) -> Result<(), Failure> {
+        self.changes += 1;
         let config_maps = (0..self.population.apps()).map(Subject::ConfigMap);
         let subjects: Vec<_> = config_maps.chain((0..self.population.nodes()).map(Subject::Pods)).collect();
         let write = async |number: usize| {
-            for change in self.changes + 1..=self.changes + events {
-                self.operator.send_unrecorded(&subjects[number].change(change)).await?;
-            }
-            Ok(())
+            self.operator.send_unrecorded(&subjects[number].change(self.changes)).await.map(drop)
         };
         for_each(subjects.len(), CONCURRENT_WRITES, "changes", write).await?;
-
-        self.changes += events;
         self.wait_for_events().await
     }
 

@@ -25,6 +25,12 @@ use tokio::try_join;
 
 /// The second API server starts when the objects exist.
 const SHAPE: Shape = Shape { apiservers: 1, members: 3, storage_clusters: 1 };
+const APISERVER_FLAGS: &[&str] = &[
+    // The compaction is a step of its own, so that each size has exactly one.
+    "--etcd-compaction-interval=0",
+    // By default, a busy server keeps the changes of a minute. On two cores, half a million watches need longer to resume.
+    "--watch-history-bytes=1073741824",
+];
 const STORAGE_QUOTA: &str = "--quota-backend-bytes=137438953472";
 /// The memory that all processes together need for a Pod and its watch.
 const BYTES_PER_POD: u64 = 20_000;
@@ -32,7 +38,7 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(900);
 const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(clap::Args, Debug)]
-#[command(after_help = "A million Pods need 24 GB of memory, and 20 GB of disk space in $TMPDIR.
+#[command(after_help = "A million Pods need 24 GB of memory, and 15 GB of disk space in $TMPDIR.
 
 Examples:
   pintle-load large pintle --chart large.html
@@ -55,7 +61,7 @@ impl LargeArgs {
         fairness::warn_if_storage_is_in_memory()?;
         self.check_memory()?;
         let mut text = format!(
-            "2 API servers and 3 storage members with mutual TLS; Node authorizer, admission, audit, fsync.\n{}\n{}\n",
+            "2 API servers and 3 storage members with mutual TLS; Node authorizer, admission, audit, fsync; 1 GiB of watch history.\n{}\n{}\n",
             LargeCluster::SIMPLIFICATIONS,
             Machine::look()
         );
@@ -103,8 +109,7 @@ impl LargeArgs {
         let pintle = &Program::Pintle(self.pintle.clone());
         let contender =
             Contender { label: String::new(), apiserver: pintle.clone(), storage: None, shape: None };
-        // The compaction is a step of its own, so that each size has exactly one.
-        let deployment = contender.deployment(Some(SHAPE), &["--etcd-compaction-interval=0"]);
+        let deployment = contender.deployment(Some(SHAPE), APISERVER_FLAGS);
         let plane = &mut ControlPlane::start_with(&deployment, &[STORAGE_QUOTA]).await?;
         plane.issue_certificate("root");
         let first = plane.admin_endpoint()?;
@@ -123,26 +128,31 @@ impl LargeArgs {
                 LargeCluster::start(population, &endpoints, &since).await
             })
             .await?;
-        steps.run("an event to each watch", plane, async |_| cluster.deliver(1).await).await?;
+        steps.run("an event to each watch", plane, async |_| cluster.deliver().await).await?;
 
         let compaction = format!("compaction --physical --command-timeout=15m {since}");
         let compact =
-            async |plane: &mut ControlPlane| try_join!(plane.ctl(pintle, &compaction), cluster.deliver(1));
+            async |plane: &mut ControlPlane| try_join!(plane.ctl(pintle, &compaction), cluster.deliver());
         steps.run("compact, with an event", plane, compact).await?;
 
         let save = async |plane: &mut ControlPlane| {
             let member = plane.member_urls()[0];
-            try_join!(plane.ctl_at(pintle, member, "snapshot save snapshot.db"), cluster.deliver(1))
+            try_join!(plane.ctl_at(pintle, member, "snapshot save snapshot.db"), cluster.deliver())
         };
         steps.run("save a snapshot, with an event", plane, save).await?;
 
         let replace =
-            async |plane: &mut ControlPlane| try_join!(replace_member(plane, pintle), cluster.deliver(1));
+            async |plane: &mut ControlPlane| try_join!(replace_member(plane, pintle), cluster.deliver());
         steps.run("replace a member, with an event", plane, replace).await?;
 
         cluster.expect_kill();
         plane.kill_apiserver();
-        steps.run("kill an API server, with two events", plane, async |_| cluster.deliver(2).await).await?;
+        // Most watchers of the killed server miss the first event, and have resumed before the second.
+        let resume = async |_: &mut ControlPlane| {
+            cluster.deliver().await?;
+            cluster.deliver().await
+        };
+        steps.run("kill an API server, with two events", plane, resume).await?;
 
         if let Some(failure) = steps.done.iter().find_map(|step| step.failed_probe.clone()) {
             return Err(Failure::Wrong(failure));
