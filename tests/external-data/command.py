@@ -2,7 +2,7 @@
 
 It never changes or removes a file that is already in OUTPUT. Its first run
 installs the parsers for protobuf and Go into target/external-data-venv.
-docs/internals/external-data.md lists the versions to check out.
+tests/external-data/README.md lists the versions to check out.
 """
 
 import argparse

@@ -3,6 +3,12 @@
 //!
 //! Only a thread that has called [`simulate`] is affected; the calls of all others go to the kernel. No part
 //! of the product may depend on this crate.
+//!
+//! A seed replays a run only if nothing else varies, such as the keys of hash maps, UIDs, or the timers of h2. A seeded
+//! hasher in every map of the product would not reach the libraries, and would fail silently with the next `HashMap`.
+//!
+//! This works only on Linux with glibc. Each seed needs a new process, because static values are built once. Addresses
+//! still vary, so no order may depend on one, nor on the iteration of a `foldhash` map.
 
 use rand::SeedableRng;
 use rand::rngs::StdRng;

@@ -6,6 +6,13 @@
 //! heap (jemalloc) ------+                            +-- text
 //! ```
 //! This crate knows nothing of users: its callers decide who may read the pages.
+//!
+//! It is the only shipped crate with `unsafe` code, for three purposes. The symbol `_rjem_malloc_conf` configures
+//! jemalloc before the first allocation, also after `cargo install --git`. `mallctl` controls sampling, because
+//! `jemalloc_pprof` would turn off prost's recursion limit for the whole program. `raise(SIGPROF)` takes the first sample
+//! at a safe place, because `pprof` allocates in the signal handler then.
+//!
+//! Function names come from the symbol table, because the debug information has only short names such as `poll`.
 
 mod cpu;
 mod encode;

@@ -6,6 +6,10 @@
 //! metrics::counter!(..)  -->  Exporter  -->  Registry of metrics-util  -->  metrics-exporter-prometheus
 //! ```
 //! The crate does not know HTTP, or the code that it measures.
+//!
+//! It uses the text format of metrics-exporter-prometheus, but not its recorder, which keeps each sample in memory until
+//! a periodic task sorts it into a bucket. Bucket bounds must also be printed as by Go (`1e+06`), or the dashboards for
+//! kube-apiserver don't find them.
 
 mod apiserver;
 mod expiry;

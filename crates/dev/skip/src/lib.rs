@@ -16,7 +16,7 @@ const LONG_TESTS: &str = "PINTLE_LONG_TESTS";
 /// Environment variable that names the directory with the files of other projects.
 const EXTERNAL_DATA: &str = "PINTLE_EXTERNAL_DATA";
 /// Page that says where those files are published.
-const EXTERNAL_DATA_PAGE: &str = "docs/internals/external-data.md";
+const EXTERNAL_DATA_PAGE: &str = "tests/external-data/README.md";
 
 /// Whether randomized and soak tests run all their iterations: `PINTLE_LONG_TESTS=1`, as `cargo xtask long`
 /// sets it. The short form must cross the same limits, only less often.

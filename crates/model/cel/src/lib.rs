@@ -7,6 +7,10 @@
 //! ```
 //!
 //! Errors, limits and costs are those of cel-go with Kubernetes' libraries. Expressions read objects in place.
+//!
+//! An expression must be accepted exactly if kube-apiserver accepts it. The crate `cel` has no type checker, no costs and
+//! none of Kubernetes' libraries, and cel-cxx needs a C++ build. Each evaluation has a budget, so code that visits all
+//! elements of a list or a text must charge for them first.
 
 mod ast;
 mod check;

@@ -1,5 +1,5 @@
 //! Tests of the CEL specification, and expressions that cel-go's parser and checker accept or reject. Other projects
-//! publish the data, see docs/internals/external-data.md; without it these tests are skipped.
+//! publish the data, see tests/external-data/README.md; without it these tests are skipped.
 
 use crate::check::{Patterns, Reference};
 use crate::declarations::{Function, Overload};

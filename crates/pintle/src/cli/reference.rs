@@ -1,5 +1,7 @@
 //! Generates `docs/reference/flags.md`. It reads the definitions, not the rendered help, which depends on the
 //! terminal and the environment.
+//!
+//! The man page `deploy/pintle.1` is checked in too, so that neither `cargo dev` nor xtask compiles clap_mangen.
 
 use super::definition;
 use crate::flags::FlagTable;

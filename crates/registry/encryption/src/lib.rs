@@ -12,6 +12,10 @@
 //! ```
 //!
 //! The crate decodes no objects, and knows nothing of requests. No key is in an error, a log or a metric.
+//!
+//! `pintle encryption` goes through an API server, so it needs no keys, and can't write with a key that no server has.
+//! The watch cache does not remember whether a value is stale, because that changes with the keys. Ciphers and seeds are
+//! zeroed on drop, but the parsed configuration and the buffers of gRPC are only freed.
 
 mod cipher;
 mod configuration;

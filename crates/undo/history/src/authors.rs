@@ -3,6 +3,10 @@
 //! An API server collects the revisions and users of its writes, and stores them about once a second as a new version
 //! of one key, which all servers share. So a write waits for nothing, the key never grows, and the archive has its
 //! versions like any other change. If a server is killed, the writes of its last second have no known user.
+//!
+//! An annotation would change every object, and a second key in each transaction would make every write larger. Writes of
+//! Leases, Events and statuses get no user, because they are most of the writes. A write whose request times out goes on
+//! for a few seconds, so that a client can't avoid the record that way.
 
 use bytes::Bytes;
 use parking_lot::Mutex;

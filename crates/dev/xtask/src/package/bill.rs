@@ -1,4 +1,7 @@
 //! Software bill of materials, in the JSON form of CycloneDX 1.6.
+//!
+//! cargo-cyclonedx 0.5 lists crates that the server does not contain, such as `ring`, so scanners would report their
+//! advisories. It also lacks Rust's standard library and the system packages of the image.
 #![allow(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 #![allow(clippy::disallowed_types, reason = "these documents are not on the serving path")]
 

@@ -1,4 +1,7 @@
 //! Debian package: an `ar` archive with the control files and the files to install.
+//!
+//! cargo-deb 3.8 would replace only the archive and the control file. xtask would still have to stage all files, and
+//! every packager would have to install the plugin.
 
 use super::file_tree::{FileTree, gzip};
 use super::release::{Program, Release};

@@ -1,4 +1,7 @@
 //! The licence files that each package has: those of the crates, and those of Rust's standard library.
+//!
+//! cargo-about 0.9 leaves out the standard library, and the `NOTICE` files that the Apache License requires us to pass
+//! on.
 
 use super::build::rustc_print;
 use super::crates::{Crate, Crates};

@@ -1,7 +1,10 @@
 //! `cargo tests`: builds and runs the quick tests, or all tests of the workspace.
 //!
 //! `cargo test` runs one test program after the other, so the cores are idle whenever the last tests of a program wait
-//! for a timer. This command runs several programs at once. docs/decisions/quick-tests.md says why nextest doesn't.
+//! for a timer. This command runs several programs at once.
+//!
+//! nextest would be a second runner, because `cargo tests` must work with nothing but Rust. It also counts a test as
+//! passed that skips itself for lack of a program, and would need a list of the tests that wait for a free core.
 
 mod failed_tests;
 mod progress;

@@ -1,6 +1,9 @@
 //! Validation of the built-in kinds, in the order of kube-apiserver's errors: a directory per group, a file
 //! per kind. Of a kind without one only the metadata is validated. This module never uses `strategy/`,
 //! which may use this one.
+//!
+//! The checks are code and not data, because nearly all of them depend on another field, the old object or the
+//! subresource. Data that can express that would be a programming language without a compiler.
 
 mod addresses;
 mod admissionregistration;

@@ -5,7 +5,10 @@
 //! ```
 //!
 //! Expressions come from clients. So compiling takes time and memory in step with their length, and searches
-//! count their steps. docs/decisions/own-regexp.md says why this is not the `regex` crate.
+//! count their steps. A repetition is a counter, and a class refers to a shared table.
+//!
+//! The `regex` crate can't stop a search, and needs 10 MB for `\pL{1,256}`. With a limit it would reject what Go accepts,
+//! and without one a CRD of 20 KB would take gigabytes. regex-lite has no Unicode classes.
 
 mod class;
 mod matcher;

@@ -4,6 +4,9 @@
 //!
 //! The result and the errors must be exactly those of kube-apiserver, so there is no library for this. No stage
 //! recurses; depth, aliases and expanded text are limited. Of a request body, only the first document is read.
+//!
+//! saphyr-parser and granit-parser implement YAML 1.2, which accepts other documents. libyaml-safer has the right error
+//! texts, but panics on some inputs, needs seconds for 3 MiB of brackets, and lacks the changes of go-yaml.
 
 mod build;
 mod documents;

@@ -1,5 +1,9 @@
 //! The histogram of openraft's internal statistics, without lookup tables. It has the part of base2histogram's
 //! API that openraft uses, and one bucket for each power of two.
+//!
+//! The published crate builds 27 MB of tables for its first histogram, and openraft can't turn its statistics off. Remove
+//! this patch when that crate builds its tables on demand. Cargo applies a patch only in its own workspace, so projects
+//! that use `pintle-testing` get the published crate.
 
 use std::fmt;
 use std::marker::PhantomData;

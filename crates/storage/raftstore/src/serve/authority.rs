@@ -1,10 +1,14 @@
 //! Filter between a connection and the HTTP/2 server that corrects invalid values of `:authority`.
 //!
 //! etcdctl 3.4 sends a whole URL (`http://127.0.0.1:2379`, `unix:///run/etcd.sock`) with some requests. Go servers
-//! accept it, but the h2 crate resets the stream. gRPC services do not use the authority, so its bytes may be changed;
-//! docs/decisions/invalid-authority.md explains why this is safe.
+//! accept it, but the h2 crate resets the stream. gRPC services do not use the authority, so its bytes may be changed.
+//! Plain HTTP requests are checked by their host, but no browser sends an invalid one. The alternative is a fork of h2.
 //!
 //! The filter stops when the first header block is valid or the connection does not use HTTP/2.
+//!
+//! It needs no HPACK table. The new value has the same length, so the tables of client and server keep the same entries.
+//! It does not correct a name from the dynamic table, an empty value, or a header block of more than 64 KiB. Data that it
+//! can't parse goes to h2 unchanged.
 
 use http::uri::Authority;
 use pintle_http2::{Block, Field, Frames, Malformed, PREFACE, Text};

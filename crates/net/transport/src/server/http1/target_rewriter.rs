@@ -1,5 +1,8 @@
 //! Escapes request targets between TLS and hyper. If one is too long, a header with a name that only this
-//! process knows carries it to [`restore`]. docs/decisions/request-targets.md has the reasons.
+//! process knows carries it to [`restore`]. So a client can't use that header to send a target past a proxy.
+//!
+//! kube-apiserver accepts `labelSelector=a<5`, and targets of up to 1 MiB, as kubectl sends them for a selector with
+//! thousands of values. hyper rejects both before a service sees them. The alternative is a fork of `http` and hyper.
 
 use super::in_flight::InFlightRequests;
 use super::request_lines::{HEADER, RequestLines};

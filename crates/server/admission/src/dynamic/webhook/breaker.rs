@@ -8,6 +8,9 @@
 //!    ^-------------------------------+------------------------------------+
 //!        a response, or a probe that succeeds or fails at once
 //! ```
+//!
+//! Counting calls without a response would also protect from a webhook that hangs. But clients choose the objects and the
+//! deadlines of calls, so with the failure policy `Ignore` they could turn the webhook off for everybody.
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::Mutex;

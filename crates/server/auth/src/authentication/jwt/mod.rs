@@ -14,6 +14,11 @@
 //! The type of a key decides with which algorithms it verifies, and the caller which of them it accepts. The
 //! header of a token only selects one of these, so that a token without a signature or with a public key as
 //! its secret is invalid.
+//!
+//! No library accepts the same tokens as go-jose and go-oidc. jsonwebtoken 12, jwt-simple 0.15 and biscuit 0.8 lack
+//! ES512. Like josekit 0.10, they also reject RSA keys below 2,048 bits. jsonwebtoken, the closest one, rejects an ID
+//! token with `"exp":"12.5"` or with `iss` twice, and accepts a list as `iss`, or an `iat` in the future. The tests have
+//! these cases.
 
 mod claims;
 mod members;
