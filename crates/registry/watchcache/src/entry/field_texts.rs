@@ -1,12 +1,11 @@
 //! Texts of an object's selectable fields, extracted by the caller. They are cached here, so that each object is
-//! decoded once and not for each selector.
+//! read once and not for each selector.
 //!
 //! Indexed fields are read from the stored bytes instead, by their path.
 
 use super::{Entry, json, protobuf};
 use parking_lot::Mutex;
 use pintle_meta::Str;
-use std::sync::Arc;
 
 /// Identifies the selectable fields of a resource in one API version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,31 +20,46 @@ pub struct SelectableFieldsId {
 
 /// Texts of the selectable fields that were last used.
 #[derive(Debug, Default)]
-pub(super) struct FieldTexts(Mutex<Option<Arc<Extracted>>>);
+pub(super) struct FieldTexts(Mutex<Option<Box<Extracted>>>);
 
 #[derive(Debug)]
 struct Extracted {
     id: SelectableFieldsId,
-    texts: Arc<[Str]>,
+    /// Each has the number of its field.
+    texts: Vec<(usize, Str)>,
 }
 
 impl FieldTexts {
     pub(super) fn get_or_extract(
         &self,
         id: &SelectableFieldsId,
-        extract: impl FnOnce() -> Arc<[Str]>,
-    ) -> Arc<[Str]> {
+        field: usize,
+        extract: impl FnOnce() -> Option<Vec<(usize, Str)>>,
+    ) -> Option<Str> {
         if let Some(cached) = &*self.0.lock()
             && cached.id == *id
+            && let Some(text) = cached.get(field)
         {
-            return Arc::clone(&cached.texts);
+            return Some(text);
         }
 
         // The lock is not held while the object is decoded, so two callers may extract the same texts.
-        let texts = extract();
-        let extracted = Extracted { id: id.clone(), texts: Arc::clone(&texts) };
-        *self.0.lock() = Some(Arc::new(extracted));
-        texts
+        let mut extracted = Box::new(Extracted { id: id.clone(), texts: extract()? });
+        let mut cached = self.0.lock();
+        if let Some(mut earlier) = cached.take()
+            && earlier.id == *id
+        {
+            earlier.texts.retain(|(field, _)| extracted.get(*field).is_none());
+            extracted.texts.append(&mut earlier.texts);
+        }
+        extracted.texts.shrink_to_fit();
+        cached.insert(extracted).get(field)
+    }
+}
+
+impl Extracted {
+    fn get(&self, wanted: usize) -> Option<Str> {
+        self.texts.iter().find(|(field, _)| *field == wanted).map(|(_, text)| text.clone())
     }
 }
 
@@ -92,15 +106,16 @@ mod tests {
         let fields = FieldTexts::default();
         let mut extracted = Vec::new();
 
-        for generation in [1, 1, 2, 2, 2] {
+        for (generation, field) in [(1, 0), (1, 0), (1, 5), (1, 0), (1, 5), (2, 5), (2, 0), (2, 5)] {
             let id = SelectableFieldsId { group: "example.com".into(), version: Str::new(), generation };
-            let texts = fields.get_or_extract(&id, || {
-                extracted.push(generation);
-                Arc::from([Str::from(generation.to_string())])
+            let expected = Str::from(format!("{generation} {field}"));
+            let text = fields.get_or_extract(&id, field, || {
+                extracted.push((generation, field));
+                Some(vec![(field, expected.clone())])
             });
-            assert_eq!(texts[..], [Str::from(generation.to_string())]);
+            assert_eq!(text, Some(expected));
         }
 
-        assert_eq!(extracted, [1, 2]);
+        assert_eq!(extracted, [(1, 0), (1, 5), (2, 5), (2, 0)]);
     }
 }

@@ -258,10 +258,15 @@ impl Entry {
         self.was_requested.swap(true, Ordering::Relaxed)
     }
 
-    /// Texts of the fields that field selectors can name, in the order of `extract`. It is called once per
-    /// `id`.
-    pub fn field_texts(&self, id: &SelectableFieldsId, extract: impl FnOnce() -> Arc<[Str]>) -> Arc<[Str]> {
-        self.derived.fields.get_or_extract(id, extract)
+    /// Text of the selectable field with the number `field`. If it is not known yet, `extract` returns it with its number,
+    /// and may add other fields. `None` if `extract` fails.
+    pub fn field_text(
+        &self,
+        id: &SelectableFieldsId,
+        field: usize,
+        extract: impl FnOnce() -> Option<Vec<(usize, Str)>>,
+    ) -> Option<Str> {
+        self.derived.fields.get_or_extract(id, field, extract)
     }
 
     /// Estimated bytes that the entry keeps alive.

@@ -1,5 +1,5 @@
-//! Label, field and shard selectors for cached entries. Labels, UIDs, indexed fields and strings of stored messages
-//! are scanned, names come from the key, other fields are extracted from an object once.
+//! Label, field and shard selectors for cached entries. Labels, UIDs and indexed fields are scanned, and names come from
+//! the key. Other fields are extracted from an object once: strings of stored messages by a scan, and the rest by decoding.
 //!
 //! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
 //! error, as in kube-apiserver, instead of leaving it out.
@@ -218,10 +218,7 @@ impl SelectionPredicate {
         if let Some(indexed) = self.indexed.iter().find(|indexed| indexed.name == *path) {
             return Some(indexed.value(entry));
         }
-        match self.scanned.iter().find(|scanned| scanned.name == *path) {
-            Some(scanned) if self.is_served_as_stored(entry) => Some(scanned.value(entry)),
-            _ => self.text(entry, path),
-        }
+        self.text(entry, path)
     }
 
     /// Whether the entry is a protobuf message that decoding would not change.
@@ -249,10 +246,13 @@ impl SelectionPredicate {
             return Some(Str::new());
         };
 
-        let extract = |object: &Value| self.members().map(|member| self.text_in(object, member)).collect();
-        let texts =
-            entry.field_texts(&self.fields_id, || self.read_decoded(entry, extract).unwrap_or_default());
-        texts.get(index).cloned()
+        let all_texts =
+            |object: &Value| self.members().map(|member| self.text_in(object, member)).enumerate().collect();
+        let extract = || match self.scanned.iter().find(|scanned| scanned.name == *member) {
+            Some(scanned) if self.is_served_as_stored(entry) => Some(vec![(index, scanned.value(entry))]),
+            _ => self.read_decoded(entry, all_texts),
+        };
+        entry.field_text(&self.fields_id, index, extract)
     }
 
     /// Selectable fields of all versions, always in the same order.
