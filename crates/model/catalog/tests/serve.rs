@@ -7,7 +7,7 @@ use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, Str, Value};
 use pintle_samples::{recordings, resources};
-use pintle_schema::protobuf::{self, Envelope};
+use pintle_schema::protobuf::{self, Envelope, wire};
 use pintle_schema::resource::Version;
 use pintle_schema::serve::{StoredObject, TypeMeta, Verdict};
 use pintle_schema::{Resource, form, serve};
@@ -84,6 +84,16 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
 
     compare_repeated_reads(resource, version, stored, what);
     compare_write(resource, version, stored, what, tally);
+
+    let verdict = &Verdict::default();
+    if let Some(whole) = (StoredObject { resource, version, bytes: stored, revision: 77, verdict }).message()
+    {
+        // A PartialObjectMetadata has the metadata in field 1, and nothing else.
+        let enveloped = whole.enveloped();
+        let mut partial = Vec::new();
+        wire::put_text(1, wire::find(Envelope::message(&enveloped).unwrap(), &[1]).unwrap(), &mut partial);
+        assert_eq!(Envelope::message(&whole.only_metadata().enveloped()).unwrap(), partial, "{what}");
+    }
 
     if let Some(served) = serve::protobuf(resource, version, stored, 77) {
         let served = Envelope::read(&served).unwrap().document(&version.schema).unwrap();

@@ -30,6 +30,12 @@ impl<'a> ServedMessage<'a> {
         Some(ServedMessage { envelope, revised })
     }
 
+    /// Leaves out all fields but the metadata. Without its envelope, that is the message of a PartialObjectMetadata.
+    #[must_use]
+    pub fn only_metadata(self) -> ServedMessage<'a> {
+        ServedMessage { envelope: self.envelope, revised: self.revised.only_metadata() }
+    }
+
     /// Length of the message without an envelope.
     pub fn encoded_len(&self) -> usize {
         self.revised.len()

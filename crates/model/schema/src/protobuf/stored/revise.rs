@@ -36,6 +36,11 @@ impl<'a> Revised<'a> {
         Some(Revised { object, metadata, revision: Decimal::new(revision) })
     }
 
+    /// Leaves out all fields but the metadata.
+    pub(crate) fn only_metadata(self) -> Revised<'a> {
+        Revised { object: Around { before: &[], number: self.object.number, after: &[] }, ..self }
+    }
+
     /// Length of the message.
     pub(crate) fn len(&self) -> usize {
         self.object.len_with(self.metadata_len())

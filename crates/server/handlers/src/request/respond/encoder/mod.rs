@@ -1,7 +1,8 @@
 //! Encoding of responses: objects, lists and watch events, in JSON, YAML or protobuf, as whole objects,
 //! partial metadata or table rows.
 //!
-//! Whole objects in compact JSON and in protobuf mostly come from their stored bytes, without decoding.
+//! Whole objects in compact JSON and in protobuf mostly come from their stored bytes, without decoding. So do lists
+//! of metadata in protobuf.
 //! Everything else is decoded first, which needs a [`WorkPermit`]. All lists are encoded while they are sent.
 
 mod json;

@@ -3,7 +3,7 @@
 use super::objects::{Object, Objects};
 use super::streamed_list::{self, Items};
 use super::{ResponseEncoder, SharedForm};
-use crate::request::respond::{self, Format};
+use crate::request::respond::{self, As, Format};
 use bytes::Bytes;
 use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::{Status, Value};
@@ -80,8 +80,11 @@ impl ResponseEncoder {
 
     /// The message of an object, if it can be copied from its stored bytes.
     fn message_as_stored<'a>(&'a self, object: &'a Object) -> Option<ServedMessage<'a>> {
-        match (object, self.shared_form()) {
-            (Object::Stored(entry), Some(SharedForm::Protobuf)) => self.stored_message(entry),
+        let Object::Stored(entry) = object else { return None };
+        let hides_annotations = || !self.endpoint.resource.strategy.conversion_annotations().is_empty();
+        match self.negotiated.shape {
+            As::Object => self.stored_message(entry),
+            As::PartialList(_) if !hides_annotations() => Some(self.stored_message(entry)?.only_metadata()),
             _ => None,
         }
     }
