@@ -251,9 +251,14 @@ mod tests {
         let text = |object: &Value, field: &str| Pod::default().selectable_field(object, field);
         assert_eq!(text(&pod, "spec.hostNetwork").as_deref(), Some("true"));
         assert_eq!(text(&Value::map(), "spec.hostNetwork").as_deref(), Some("false"));
-        assert_eq!(text(&pod, "status.podIP").as_deref(), Some("1.1.1.1"));
         assert_eq!(text(&pod, "status.podIPs").as_deref(), Some(""));
         assert_eq!(text(&pod, "spec.nodeName"), None);
+
+        // Selectors read this field from the Pod with its defaults, where it is the first of `podIPs`.
+        let mut served = pod.clone();
+        Pod::default().set_defaults("v1", &mut served);
+        assert_eq!(text(&served, "status.podIP"), None);
+        assert_eq!(served.text_at(&["status", "podIP"]), "1.1.1.1");
     }
 
     #[test]
