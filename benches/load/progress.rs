@@ -3,6 +3,8 @@
 use crate::failure::Failure;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use indicatif::{ProgressBar, ProgressStyle};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// Progress bar with this length and message.
 pub(crate) fn bar(length: u64, message: &'static str) -> ProgressBar {
@@ -23,4 +25,31 @@ pub(crate) async fn for_each<T>(
     let results = steps.inspect(|_| progress.inc(1)).try_collect().await;
     progress.finish_and_clear();
     results
+}
+
+/// Calls `count` at each `interval` until it returns `total`. Fails if the count has not risen for `stall_max`.
+pub(crate) async fn wait_for_count(
+    total: u64,
+    what: &'static str,
+    interval: Duration,
+    stall_max: Duration,
+    mut count: impl AsyncFnMut() -> Result<u64, Failure>,
+) -> Result<(), Failure> {
+    let progress = bar(total, what);
+    let mut last_rise = Instant::now();
+    loop {
+        let done = count().await?;
+        if done == total {
+            progress.finish_and_clear();
+            return Ok(());
+        }
+
+        if done > progress.position() {
+            progress.set_position(done);
+            last_rise = Instant::now();
+        } else if last_rise.elapsed() > stall_max {
+            return Err(Failure::Wrong(format!("the {what} have stopped at {done} of {total}")));
+        }
+        sleep(interval).await;
+    }
 }

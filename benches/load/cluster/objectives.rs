@@ -120,12 +120,15 @@ impl Recorder {
             (p99 > objective && !is_rare(name))
                 .then(|| format!("{name}: p99 is {p99:.1?}, above {objective:?}"))
         });
-        too_slow.or_else(|| self.first_error())
+        too_slow.or_else(|| self.first_error.lock().clone())
     }
 
-    /// The first failure of a request that the kill does not explain.
-    pub(super) fn first_error(&self) -> Option<String> {
-        self.first_error.lock().clone()
+    /// Returns the first failure of a request that the kill does not explain.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        match &*self.first_error.lock() {
+            Some(error) => Err(Failure::Wrong(error.clone())),
+            None => Ok(()),
+        }
     }
 
     /// Adds a line for each kind of request.

@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::frames::Frames;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, manifest, set};
-use crate::progress::{bar, for_each};
+use crate::progress::{for_each, wait_for_count};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_launcher::Process;
@@ -20,7 +20,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 const REPLICAS: usize = 10;
 const CONCURRENT_CREATES: usize = 8;
@@ -114,33 +114,15 @@ impl Rollouts {
 
     async fn wait_until_complete(&mut self) -> Result<(), Failure> {
         let list = Protobuf.get("/apis/apps/v1/deployments");
-        let progress = bar(self.deployments as u64, "rollouts");
-        let mut last_progress = Instant::now();
-        loop {
+        let total = self.deployments as u64;
+        let count = async || {
             self.components.iter_mut().try_for_each(Process::check_running)?;
-            if let Some(error) = self.cluster.recorder.first_error() {
-                return Err(Failure::Wrong(error));
-            }
+            self.cluster.recorder.check()?;
 
             let all = Protobuf.decode(&self.cluster.operator.send_unrecorded(&list).await?)?;
-            let complete =
-                all.items_at(&["items"]).iter().filter(|deployment| is_complete(deployment)).count();
-            if complete == self.deployments {
-                progress.finish_and_clear();
-                return Ok(());
-            }
-
-            if complete as u64 > progress.position() {
-                progress.set_position(complete as u64);
-                last_progress = Instant::now();
-            } else if last_progress.elapsed() > STALL_MAX {
-                return Err(Failure::Wrong(format!(
-                    "only {complete} of {} rollouts are complete",
-                    self.deployments
-                )));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+            Ok(all.items_at(&["items"]).iter().filter(|deployment| is_complete(deployment)).count() as u64)
+        };
+        wait_for_count(total, "rollouts", POLL_INTERVAL, STALL_MAX, count).await
     }
 
     fn collection_of(&self, deployment: usize) -> String {

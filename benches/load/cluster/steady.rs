@@ -60,9 +60,7 @@ impl SteadyLoad<'_> {
         let ((), (), measured) = timeout(Duration::from_secs(seconds.into()) + LAST_RESPONSE_WITHIN, all)
             .await
             .map_err(|_| Failure::Wrong(format!("work is left {LAST_RESPONSE_WITHIN:?} after the end")))??;
-        if let Some(error) = cluster.recorder.first_error() {
-            return Err(Failure::Wrong(error));
-        }
+        cluster.recorder.check()?;
 
         let resident: f64 = measured.samples.iter().map(|sample| sample.resident as f64).sum();
         Ok(SteadyCost {

@@ -10,7 +10,7 @@ use super::kubelet::Kubelet;
 use super::objectives::Recorder;
 use super::reserve_files;
 use crate::failure::Failure;
-use crate::progress::{bar, for_each};
+use crate::progress::{for_each, wait_for_count};
 use parking_lot::Mutex;
 use pintle_transport::ApiEndpoint;
 use population::{CONCURRENT_WRITES, app_of, node_name};
@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use watcher::{Position, Subject, Watcher, Watchers};
 
 const NODES_PER_CONNECTION: usize = 10;
@@ -114,27 +114,10 @@ impl LargeCluster {
     /// No watcher counts a change twice, so the sum is only reached if each one has all of its events.
     async fn wait_for_events(&self) -> Result<(), Failure> {
         let expected = self.population.watches() as u64 * u64::from(self.changes);
-        let progress = bar(expected, "events");
-        let mut last_event = Instant::now();
-        loop {
-            if let Some(error) = self.operator.recorder.first_error() {
-                return Err(Failure::Wrong(error));
-            }
-            if self.events() == expected {
-                progress.finish_and_clear();
-                return Ok(());
-            }
-
-            if self.events() > progress.position() {
-                progress.set_position(self.events());
-                last_event = Instant::now();
-            } else if last_event.elapsed() > SILENCE_MAX {
-                return Err(Failure::Wrong(format!(
-                    "only {} of {expected} events have arrived",
-                    self.events()
-                )));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        let count = async || {
+            self.operator.recorder.check()?;
+            Ok(self.events())
+        };
+        wait_for_count(expected, "events", POLL_INTERVAL, SILENCE_MAX, count).await
     }
 }
