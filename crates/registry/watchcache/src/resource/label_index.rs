@@ -97,6 +97,14 @@ struct Part {
 impl LabelIndex {
     /// Updates the index after the entry of a key has changed.
     pub(super) fn replace(&mut self, before: Option<&Entry>, after: Option<&Entry>) {
+        if self.labels.is_empty() {
+            return;
+        }
+        // An entry keeps the labels that it has read. Otherwise each index would scan its bytes again.
+        for entry in before.into_iter().chain(after) {
+            entry.labels();
+        }
+
         for label in &mut self.labels {
             let old = before.and_then(|entry| label.value_of(entry));
             let new = after.and_then(|entry| label.value_of(entry));

@@ -212,7 +212,7 @@ mod tests {
         let connections: Vec<_> = (0..1000).map(|_| Wakeups::new(scheduler.clone())).collect();
         let woken = || connections.iter().take_while(|connection| is_woken(connection)).count();
 
-        // The second time shows that all turns were given back.
+        // The second time shows that all turns were released.
         for _ in 0..2 {
             for connection in &connections {
                 connection.take(drop);

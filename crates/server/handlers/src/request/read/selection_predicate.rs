@@ -20,7 +20,6 @@ use pintle_schema::{Type, form, protobuf};
 use pintle_watchcache::{
     Entry, Filter, IndexedField, LabelHint, ResourceView, SelectableFieldsId, WatchScope,
 };
-use std::cell::Cell;
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -193,18 +192,14 @@ impl SelectionPredicate {
     }
 
     fn fields_match(&self, entry: &Entry) -> bool {
-        if self.fields.is_everything() {
-            return true;
+        for term in self.fields.requirements() {
+            // An object that can't be decoded matches, so that the request fails with its error.
+            let Some(text) = self.selected_text(entry, &term.field) else { return true };
+            if !term.allows(&text) {
+                return false;
+            }
         }
-
-        let is_undecodable = Cell::new(false);
-        let matches = self.fields.matches(|label| {
-            self.selected_text(entry, label).unwrap_or_else(|| {
-                is_undecodable.set(true);
-                Str::new()
-            })
-        });
-        matches || is_undecodable.get()
+        true
     }
 
     /// Text that a field label selects by; `None` if the object has to be decoded for it, and can't be.
