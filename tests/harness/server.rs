@@ -97,6 +97,12 @@ impl Server {
         line.split_whitespace().next()?.parse().ok()
     }
 
+    /// Reads the standard output up to a line that contains `part`, and returns that line.
+    pub fn line_with(&self, part: &str) -> String {
+        let mut lines = std::iter::from_fn(|| self.process.line());
+        lines.find(|line| line.contains(part)).unwrap_or_else(|| panic!("no line contains {part:?}"))
+    }
+
     /// Log written so far.
     pub fn log(&self) -> String {
         self.process.log()

@@ -75,6 +75,7 @@ async fn copy_equals_the_original_and_does_not_reach_it() {
         Server::start_with(Arc::new(Directory::new()), &["--from", &snapshot]).with_admin().await;
     admin.get("/version", &[]).await.assert_contains(200, &plane.kube_apiserver_version().await);
     admin.get("/api/v1/secrets", &[]).await.assert_contains(500, "first");
+    assert!(copy.line_with("secrets, such as").contains("it is encrypted with"));
     let description = admin.get("/debug/copy", &[]).await;
     for part in ["guard.example.com is skipped", "can't be converted", "is unavailable", "secrets need a key"]
     {
@@ -86,6 +87,7 @@ async fn copy_equals_the_original_and_does_not_reach_it() {
 
     // Without `--from`, it is still a copy.
     let (copy, mut admin) = Server::start_with(copy.kill(), &["--", &keys]).with_admin().await;
+    assert!(copy.line_with("stored values").starts_with("All "));
     assert_lists(&mut admin, last_lists).await;
     stored_servers_are_refused(&mut admin).await;
     assert_eq!(listener.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
@@ -102,6 +104,54 @@ async fn copy_equals_the_original_and_does_not_reach_it() {
     let again = run(pintle(), &["dev", "--port=0", "--from", &snapshot, &used.flag("--data-dir", "")]).await;
     again.assert_failure("never replaces anything");
     bad_files_are_rejected(&files).await;
+}
+
+#[tokio::test]
+async fn copy_names_the_values_that_can_not_be_read() {
+    let files = Directory::new();
+    let snapshot = snapshot_with(&files, &["/registry/podtemplates/default/bad", "/registry/others/a"]).await;
+
+    let copy = Server::start_with(Arc::new(Directory::new()), &["--from", &snapshot]);
+    assert!(copy.line_with("stored values can't be read").starts_with("2 of "));
+    assert!(copy.line_with("/registry/others/a").contains("no built-in resource"));
+    assert!(copy.line_with("/registry/podtemplates/default/bad").contains("neither protobuf nor JSON"));
+}
+
+#[tokio::test]
+async fn copy_shares_neither_a_directory_nor_tokens_with_the_original() {
+    let files = Directory::new();
+    let snapshot = snapshot_with(&files, &[]).await;
+    let archive = files.path().display().to_string();
+    let entries = || fs::read_dir(files.path()).unwrap().count();
+    let entries_before = entries();
+
+    for (source, directory, expected) in [
+        (&snapshot, "", "never replaces anything"),
+        (&archive, "", "never replaces anything"),
+        (&archive, "new/copy", "is inside the source"),
+    ] {
+        let words = ["dev", "--port=0", "--from", source, &files.flag("--data-dir", directory)];
+        run(pintle(), &words).await.assert_failure(expected);
+        assert_eq!(entries(), entries_before);
+    }
+
+    let directory = files.flag("--data-dir", "copy");
+    let words = ["dev", "--port=0", "--from", &snapshot, &directory, "--", "--enable-bootstrap-token-auth"];
+    run(pintle(), &words).await.assert_failure("tokens of the original");
+}
+
+/// Saves the snapshot of a new server, in which these keys have a value that is no object. Returns its path.
+async fn snapshot_with(files: &Directory, keys: &[&str]) -> String {
+    let original = Server::start();
+    let socket = original.kubeconfig().with_file_name("storage/etcd.sock");
+    let endpoints = format!("--endpoints=unix://{}", socket.display());
+    for key in keys {
+        run(pintle(), &["ctl", &endpoints, "put", key, "garbage"]).await.assert_success();
+    }
+
+    let snapshot = files.path().join("snapshot.db").display().to_string();
+    run(pintle(), &["ctl", &endpoints, "snapshot", "save", &snapshot]).await.assert_success();
+    snapshot
 }
 
 async fn install_release(plane: &ControlPlane, original: &Api, files: &Directory) {

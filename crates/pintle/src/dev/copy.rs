@@ -3,7 +3,7 @@
 //! The directory decides whether a server is a copy, and the flags don't. So a later start without `--from` is isolated too.
 //! The objects are not where other objects would be, so that an earlier release, which would call their webhooks, finds none.
 
-use super::data_dir::DataDir;
+use super::data_dir::{self, DataDir};
 use super::user_flags::UserFlags;
 use super::{DevArgs, greeting};
 use crate::backend::embedded::{NAME, PEER_URL};
@@ -25,9 +25,14 @@ const RECORD_FILE: &str = "copy.json";
 const STORAGE_DIRECTORY: &str = "storage";
 const NEW_DIRECTORY_HELP: &str = "choose a new directory with --data-dir";
 
-/// Flags of `pintle apiserver` that would lead to the original, or away from the copied keys.
-const REFUSED_FLAGS: [&str; 4] =
-    ["etcd-servers", "etcd-servers-overrides", "etcd-prefix", "egress-selector-config-file"];
+/// Flags of `pintle apiserver` that would connect the copy with the original, each with the reason for leaving it out.
+const REFUSED_FLAGS: [(&str, &str); 5] = [
+    ("etcd-servers", "a copy has storage of its own"),
+    ("etcd-servers-overrides", "a copy has storage of its own"),
+    ("etcd-prefix", "--prefix chooses a cluster in the source"),
+    ("egress-selector-config-file", "--allow-address lets the copy reach a server"),
+    ("enable-bootstrap-token-auth", "the stored tokens of the original would open the copy"),
+];
 
 /// Flags of `pintle dev` for the copy of a cluster.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -56,13 +61,13 @@ impl ClusterCopy {
     /// Makes the copy that `--from` asks for, or opens that of an earlier start. `None` if there is neither.
     ///
     /// # Errors
-    /// If a flag does not fit, the source can't be read, or `--from` would replace objects.
+    /// If a flag does not fit, or the source can't be read.
     pub(super) fn open(
         args: &DevArgs,
         flags: &UserFlags,
         directory: &DataDir,
     ) -> Result<Option<ClusterCopy>, Failure> {
-        let from = if restart::is_restarted() { None } else { args.copy.source.from.as_deref() };
+        let from = source_to_copy(args);
         if from.is_none() && !directory.copy().exists() {
             if directory.unfinished_copy().exists() {
                 return Err(Failure::with_help(
@@ -79,7 +84,6 @@ impl ClusterCopy {
 
         check_flags(args, flags)?;
         if let Some(from) = from {
-            check_unused(directory)?;
             directory
                 .create_copy(|path| runtime::block_on_multi_thread(create(from, &args.copy.source, path)))?;
         }
@@ -161,23 +165,49 @@ fn check_flags(args: &DevArgs, flags: &UserFlags) -> Result<(), Failure> {
              help: leave out --in-memory, --reset, --nodes, --apiservers and --second-storage; to start over, {NEW_DIRECTORY_HELP}"
         )));
     }
-    match REFUSED_FLAGS.into_iter().find(|name| flags.has(name)) {
-        Some(name) => Err(Failure::Usage(format!(
-            "--{name} can't be set for the copy of a cluster\nhelp: leave it out; see --prefix and --allow-address"
+    match REFUSED_FLAGS.into_iter().find(|(name, _)| flags.has(name)) {
+        Some((name, reason)) => Err(Failure::Usage(format!(
+            "--{name} can't be set for the copy of a cluster\nhelp: leave it out; {reason}"
         ))),
         None => Ok(()),
     }
 }
 
-/// Keys count too, because they may be those of the original.
-fn check_unused(directory: &DataDir) -> Result<(), Failure> {
-    match directory.first_in_use() {
-        Some(path) => Err(Failure::with_help(
+/// The value of `--from`. A process that has restarted itself has made its copy already.
+fn source_to_copy(args: &DevArgs) -> Option<&str> {
+    if restart::is_restarted() { None } else { args.copy.source.from.as_deref() }
+}
+
+/// Checks the data directory for `--from`, before anything is written there. Users delete that directory when they are
+/// done, so it must hold nothing but the copy.
+///
+/// # Errors
+/// If it has other files, or is inside the source.
+pub(super) fn check_destination(args: &DevArgs) -> Result<(), Failure> {
+    let Some(from) = source_to_copy(args) else { return Ok(()) };
+    let directory = &args.data_dir;
+    let unreadable = |error| Failure::file(directory, &error, NEW_DIRECTORY_HELP);
+
+    if let Some(path) = data_dir::first_entry_in_use(directory).map_err(unreadable)? {
+        return Err(Failure::with_help(
             format!("{} exists, and --from never replaces anything", path.display()),
-            &format!("{NEW_DIRECTORY_HELP}, or leave out --from to serve what this one has"),
-        )),
-        None => Ok(()),
+            &format!("{NEW_DIRECTORY_HELP}; to serve an earlier copy again, leave out --from"),
+        ));
     }
+
+    // A source that is no local path, such as a bucket, contains no directory.
+    let Ok(source) = Path::new(from.strip_prefix("file://").unwrap_or(from)).canonicalize() else {
+        return Ok(());
+    };
+    let absolute = std::path::absolute(directory).map_err(unreadable)?;
+    let existing_part = absolute.ancestors().find_map(|path| path.canonicalize().ok());
+    if existing_part.is_some_and(|path| path.starts_with(source)) {
+        return Err(Failure::with_help(
+            format!("{} is inside the source, which is never changed", directory.display()),
+            NEW_DIRECTORY_HELP,
+        ));
+    }
+    Ok(())
 }
 
 async fn create(from: &str, args: &SourceArgs, directory: &Path) -> Result<(), Failure> {

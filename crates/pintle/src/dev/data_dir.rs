@@ -19,6 +19,8 @@ const STORAGE_DIRECTORY: &str = "storage";
 const ARCHIVE_DIRECTORY: &str = "storage-archive";
 const CLUSTER_DIRECTORY: &str = "cluster";
 const COPY_DIRECTORY: &str = "copied-cluster";
+const UNFINISHED_COPY_DIRECTORY: &str = "copied-cluster.unfinished";
+const REMOVED_DIRECTORY: &str = "being-removed";
 
 /// Locked data directory.
 #[derive(Debug)]
@@ -86,13 +88,6 @@ impl DataDir {
         renamed.map_err(|error| Failure::file(&self.copy(), &error, HELP))
     }
 
-    /// A directory with the objects or keys of an earlier start.
-    pub(super) fn first_in_use(&self) -> Option<PathBuf> {
-        [self.copy(), self.storage(), self.cluster(), self.archive(false), self.pki()]
-            .into_iter()
-            .find(|path| has_content(path))
-    }
-
     /// Directory of the copy of a cluster.
     pub(super) fn copy(&self) -> PathBuf {
         self.path.join(COPY_DIRECTORY)
@@ -100,11 +95,11 @@ impl DataDir {
 
     /// Directory of a copy that is being made, or whose making was interrupted.
     pub(super) fn unfinished_copy(&self) -> PathBuf {
-        self.copy().with_extension("unfinished")
+        self.path.join(UNFINISHED_COPY_DIRECTORY)
     }
 
     fn remove(&self, path: &Path) -> Result<(), Failure> {
-        let removed = self.path.join("being-removed");
+        let removed = self.path.join(REMOVED_DIRECTORY);
         let ignore_not_found = |result: std::io::Result<()>| match result {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(Failure::file(path, &error, "remove the directory by hand"))
@@ -168,6 +163,26 @@ impl DataDir {
 pub(super) fn in_use_failure(directory: &Path) -> Failure {
     let help = "stop that one, or choose another directory with --data-dir and another port with --port";
     Failure::with_help(format!("{} is in use by another `pintle dev`", directory.display()), help)
+}
+
+/// An entry with content, other than what a new volume has, or what a failed `--from` leaves behind.
+///
+/// # Errors
+/// If the directory exists, and can't be listed.
+pub(super) fn first_entry_in_use(directory: &Path) -> std::io::Result<Option<PathBuf>> {
+    if !directory.exists() {
+        return Ok(None);
+    }
+    for entry in directory.read_dir()? {
+        let entry = entry?;
+        let is_expected = [GITIGNORE_FILE, UNFINISHED_COPY_DIRECTORY, REMOVED_DIRECTORY, "lost+found"]
+            .iter()
+            .any(|name| entry.file_name() == *name);
+        if !is_expected && has_content(&entry.path()) {
+            return Ok(Some(entry.path()));
+        }
+    }
+    Ok(None)
 }
 
 /// An entry that a start or `--reset` would destroy, in a directory that `pintle dev` has never used.

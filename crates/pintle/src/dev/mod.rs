@@ -6,6 +6,7 @@ mod archive;
 mod audit;
 mod cluster;
 mod copy;
+mod copy_check;
 mod credentials;
 mod data_dir;
 mod greeting;
@@ -35,10 +36,12 @@ use pintle_command::pki::{self, Renewal};
 use pintle_command::runtime;
 use pintle_faults::Rules;
 use pintle_meta::KubernetesVersion;
+use pintle_storage::Storage;
 use pintle_tools::load::{self, Existing};
 use pintle_tools::manifests::{self, Manifest};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -278,6 +281,7 @@ impl Prepared<'_> {
             return Err(Failure::Usage(message.to_owned()));
         }
 
+        copy::check_destination(args)?;
         let directory = DataDir::lock(&args.data_dir)?;
         let copy = ClusterCopy::open(args, &user_flags, &directory)?;
         let addresses = vec![
@@ -391,7 +395,16 @@ async fn serve(
     ready: impl AsyncFnOnce(SocketAddr, &Path),
 ) -> Result<(), Failure> {
     let archive = prepared.archive(&prepared.directory.archive(false))?;
-    let archiving = move |storage, stop| archive::run(archive, storage, stop);
+    let (storage_sender, storage_receiver) = oneshot::channel();
+    let archiving = move |storage: Arc<dyn Storage>, stop| {
+        // The receiver is dropped if the server does not start.
+        let _ = storage_sender.send(Arc::clone(&storage));
+        archive::run(archive, storage, stop)
+    };
+    let config_of_copy = match prepared.copy {
+        Some(_) => Some(server::config(options.clone())?),
+        None => None,
+    };
 
     let stopped = stopping.begun.clone();
     let (sender, receiver) = oneshot::channel();
@@ -414,6 +427,12 @@ async fn serve(
         }
         if let Some(kubeconfig) = kubeconfig {
             ready(address, &kubeconfig).await;
+        }
+        if let Some(config) = config_of_copy
+            && let Ok(storage) = storage_receiver.await
+            && let Some(result) = copy_check::run(config, storage, stopped.clone()).await
+        {
+            greeting::print(&result);
         }
         Ok(())
     };

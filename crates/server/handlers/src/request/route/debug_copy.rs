@@ -59,7 +59,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     if server.storage.encryption.has_met_undecryptable() {
         lines.push(
-            "Reading encrypted objects needs their keys: add `-- --encryption-provider-config=FILE`."
+            "Reading encrypted objects needs these keys in `-- --encryption-provider-config=FILE`:"
                 .to_owned(),
         );
         let missing = server.storage.encryption.missing_keys(ClusterIndex::MAIN, revision).await;
@@ -96,9 +96,7 @@ async fn contents(server: &Server, revision: Revision) -> Result<Vec<String>, St
         others = others.saturating_sub(count_keys(server, prefix, revision).await?);
     }
     if others > 0 {
-        lines.push(format!(
-            "Keys that belong to no served resource: {others}. `pintle preflight` names them."
-        ));
+        lines.push(format!("Keys that belong to no served resource: {others}."));
     }
     Ok(lines)
 }

@@ -1,0 +1,107 @@
+//! Decrypts and decodes each value of the copy of a cluster, which proves that its backup is readable.
+//!
+//! The server decodes a value only when a client asks for it, so its start shows nothing about the values.
+
+use futures_util::TryStreamExt;
+use pintle_apiserver::{ValueInspector, ValueRemark};
+use pintle_command::failure::{Failure, failed};
+use pintle_command::terminal::{printable, progress_bar};
+use pintle_config::Config;
+use pintle_storage::{KeyRange, RangeRequest, Storage, read_pages};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+
+const PAGE_SIZE: u64 = 500;
+/// The most groups of unreadable values that are printed.
+const GROUPS_SHOWN: usize = 20;
+
+/// The result of the check.
+#[derive(Default)]
+struct Findings {
+    values: u64,
+    /// The unreadable values, by their resource and the reason.
+    unreadable: BTreeMap<(String, String), Group>,
+}
+
+struct Group {
+    count: u64,
+    first_key: String,
+}
+
+/// Reads all values, and returns the result as text for the user. Returns `None` if `stop` comes first.
+pub(super) async fn run(
+    config: Config,
+    storage: Arc<dyn Storage>,
+    stop: CancellationToken,
+) -> Option<String> {
+    // Decoding needs the large stack of the runtime's threads, and must not hold up a worker.
+    let reading = tokio::task::spawn_blocking(move || {
+        Handle::current().block_on(stop.run_until_cancelled(read_all(&config, &*storage)))
+    });
+    match reading.await.map_err(failed).and_then(Option::transpose) {
+        Ok(findings) => Some(findings?.text()),
+        Err(error) => Some(format!("\nThe stored values could not be checked: {error}\n")),
+    }
+}
+
+async fn read_all(config: &Config, storage: &dyn Storage) -> Result<Findings, Failure> {
+    let mut inspector = ValueInspector::new(config, None).await.map_err(failed)?;
+    let crds = KeyRange::prefix(inspector.crd_prefix());
+    let all = KeyRange::prefix(config.storage_prefix.clone());
+    let total = storage.range(RangeRequest::new(all.clone()).count_only()).await.map_err(failed)?.count;
+    let bar = progress_bar("{msg:10} [{bar:40}] {pos}/{len} {eta}", "decoding", total);
+
+    // CRDs come first, because they define the resources of other keys.
+    let mut findings = Findings::default();
+    for (range, wants_crds) in [(crds.clone(), true), (all, false)] {
+        let mut pages = read_pages(storage, RangeRequest::new(range).limit(PAGE_SIZE));
+        while let Some(page) = pages.try_next().await.map_err(failed)? {
+            for entry in page.iter().filter(|entry| crds.contains(&entry.key) == wants_crds) {
+                let inspected = inspector.inspect(&entry.key, entry.bytes().map_err(failed)?).await;
+                findings.add(&entry.key, inspected.resource, &inspected.remarks);
+                bar.inc(1);
+            }
+            // The server can stop only while this future is pending.
+            tokio::task::yield_now().await;
+        }
+    }
+    Ok(findings)
+}
+
+impl Findings {
+    fn add(&mut self, key: &[u8], resource: String, remarks: &[ValueRemark]) {
+        self.values += 1;
+        if let Some(reason) = remarks.iter().find_map(why_unreadable) {
+            let first_key = String::from_utf8_lossy(key).into_owned();
+            self.unreadable.entry((resource, reason)).or_insert(Group { count: 0, first_key }).count += 1;
+        }
+    }
+
+    fn text(&self) -> String {
+        if self.unreadable.is_empty() {
+            return format!("\nAll {} stored values can be read.\n", self.values);
+        }
+
+        let unreadable: u64 = self.unreadable.values().map(|group| group.count).sum();
+        let mut text = format!("\n{unreadable} of {} stored values can't be read:\n", self.values);
+        for ((resource, reason), Group { count, first_key }) in self.unreadable.iter().take(GROUPS_SHOWN) {
+            text += &printable(&format!("{count:9} {resource}, such as {first_key}: {reason}"));
+            text += "\n";
+        }
+        if self.unreadable.len() > GROUPS_SHOWN {
+            text += &format!("          and {} more groups\n", self.unreadable.len() - GROUPS_SHOWN);
+        }
+        text
+    }
+}
+
+fn why_unreadable(remark: &ValueRemark) -> Option<String> {
+    match remark {
+        ValueRemark::Undecryptable(key) => Some(format!("it is encrypted with {key}")),
+        ValueRemark::Undecodable(reason) => Some(reason.clone()),
+        ValueRemark::NoResource => Some("no built-in resource or readable CRD has this key".to_owned()),
+        _ => None,
+    }
+}
