@@ -75,7 +75,7 @@ async fn copy_equals_the_original_and_does_not_reach_it() {
         Server::start_with(Arc::new(Directory::new()), &["--from", &snapshot]).with_admin().await;
     admin.get("/version", &[]).await.assert_contains(200, &plane.kube_apiserver_version().await);
     admin.get("/api/v1/secrets", &[]).await.assert_contains(500, "first");
-    assert!(copy.line_with("secrets, such as").contains("it is encrypted with"));
+    assert!(copy.line_with("secrets, such as").contains("can't be decrypted"));
     let description = admin.get("/debug/copy", &[]).await;
     for part in ["guard.example.com is skipped", "can't be converted", "is unavailable", "secrets need a key"]
     {
@@ -87,7 +87,7 @@ async fn copy_equals_the_original_and_does_not_reach_it() {
 
     // Without `--from`, it is still a copy.
     let (copy, mut admin) = Server::start_with(copy.kill(), &["--", &keys]).with_admin().await;
-    assert!(copy.line_with("stored values").starts_with("All "));
+    assert!(copy.line_with("stored objects").starts_with("All "));
     assert_lists(&mut admin, last_lists).await;
     stored_servers_are_refused(&mut admin).await;
     assert_eq!(listener.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
@@ -112,7 +112,7 @@ async fn copy_names_the_values_that_can_not_be_read() {
     let snapshot = snapshot_with(&files, &["/registry/podtemplates/default/bad", "/registry/others/a"]).await;
 
     let copy = Server::start_with(Arc::new(Directory::new()), &["--from", &snapshot]);
-    assert!(copy.line_with("stored values can't be read").starts_with("2 of "));
+    assert!(copy.line_with("stored objects can't be read").starts_with("2 of "));
     assert!(copy.line_with("/registry/others/a").contains("no built-in resource"));
     assert!(copy.line_with("/registry/podtemplates/default/bad").contains("neither protobuf nor JSON"));
 }
@@ -129,6 +129,7 @@ async fn copy_shares_neither_a_directory_nor_tokens_with_the_original() {
         (&snapshot, "", "never replaces anything"),
         (&archive, "", "never replaces anything"),
         (&archive, "new/copy", "is inside the source"),
+        (&snapshot, "missing/..", "a directory that does not exist"),
     ] {
         let words = ["dev", "--port=0", "--from", source, &files.flag("--data-dir", directory)];
         run(pintle(), &words).await.assert_failure(expected);

@@ -18,6 +18,7 @@ use pintle_config::{AllowedHost, Egress, EgressSelector};
 use pintle_meta::KubernetesVersion;
 use pintle_tools::ctl::copy::{Copied, HEADING, NewMember, SourceArgs, copy};
 use serde::{Deserialize, Serialize};
+use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -185,8 +186,8 @@ fn source_to_copy(args: &DevArgs) -> Option<&str> {
 /// If it has other files, or is inside the source.
 pub(super) fn check_destination(args: &DevArgs) -> Result<(), Failure> {
     let Some(from) = source_to_copy(args) else { return Ok(()) };
-    let directory = &args.data_dir;
-    let unreadable = |error| Failure::file(directory, &error, NEW_DIRECTORY_HELP);
+    let unreadable = |error| Failure::file(&args.data_dir, &error, NEW_DIRECTORY_HELP);
+    let directory = &resolve(&args.data_dir).map_err(unreadable)?;
 
     if let Some(path) = data_dir::first_entry_in_use(directory).map_err(unreadable)? {
         return Err(Failure::with_help(
@@ -199,15 +200,27 @@ pub(super) fn check_destination(args: &DevArgs) -> Result<(), Failure> {
     let Ok(source) = Path::new(from.strip_prefix("file://").unwrap_or(from)).canonicalize() else {
         return Ok(());
     };
-    let absolute = std::path::absolute(directory).map_err(unreadable)?;
-    let existing_part = absolute.ancestors().find_map(|path| path.canonicalize().ok());
-    if existing_part.is_some_and(|path| path.starts_with(source)) {
+    if directory.starts_with(source) {
         return Err(Failure::with_help(
             format!("{} is inside the source, which is never changed", directory.display()),
             NEW_DIRECTORY_HELP,
         ));
     }
     Ok(())
+}
+
+/// The canonical path that a directory has, or will have when it is created.
+fn resolve(directory: &Path) -> io::Result<PathBuf> {
+    let directory = std::path::absolute(directory)?;
+    match directory.canonicalize() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            match directory.parent().zip(directory.file_name()) {
+                Some((parent, name)) => Ok(resolve(parent)?.join(name)),
+                None => Err(io::Error::other("`..` follows a directory that does not exist")),
+            }
+        }
+        resolved => resolved,
+    }
 }
 
 async fn create(from: &str, args: &SourceArgs, directory: &Path) -> Result<(), Failure> {

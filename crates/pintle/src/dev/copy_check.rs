@@ -1,4 +1,4 @@
-//! Decrypts and decodes each value of the copy of a cluster, which proves that its backup is readable.
+//! Decrypts and decodes each object of the copy of a cluster, which proves that its backup is readable.
 //!
 //! The server decodes a value only when a client asks for it, so its start shows nothing about the values.
 
@@ -20,7 +20,7 @@ const GROUPS_SHOWN: usize = 20;
 /// The result of the check.
 #[derive(Default)]
 struct Findings {
-    values: u64,
+    objects: u64,
     /// The unreadable values, by their resource and the reason.
     unreadable: BTreeMap<(String, String), Group>,
 }
@@ -42,7 +42,7 @@ pub(super) async fn run(
     });
     match reading.await.map_err(failed).and_then(Option::transpose) {
         Ok(findings) => Some(findings?.text()),
-        Err(error) => Some(format!("\nThe stored values could not be checked: {error}\n")),
+        Err(error) => Some(format!("\nThe stored objects could not be checked: {error}\n")),
     }
 }
 
@@ -72,7 +72,10 @@ async fn read_all(config: &Config, storage: &dyn Storage) -> Result<Findings, Fa
 
 impl Findings {
     fn add(&mut self, key: &[u8], resource: String, remarks: &[ValueRemark]) {
-        self.values += 1;
+        if remarks.contains(&ValueRemark::ServerRecord) {
+            return;
+        }
+        self.objects += 1;
         if let Some(reason) = remarks.iter().find_map(why_unreadable) {
             let first_key = String::from_utf8_lossy(key).into_owned();
             self.unreadable.entry((resource, reason)).or_insert(Group { count: 0, first_key }).count += 1;
@@ -81,11 +84,11 @@ impl Findings {
 
     fn text(&self) -> String {
         if self.unreadable.is_empty() {
-            return format!("\nAll {} stored values can be read.\n", self.values);
+            return format!("\nAll {} stored objects can be read.\n", self.objects);
         }
 
         let unreadable: u64 = self.unreadable.values().map(|group| group.count).sum();
-        let mut text = format!("\n{unreadable} of {} stored values can't be read:\n", self.values);
+        let mut text = format!("\n{unreadable} of {} stored objects can't be read:\n", self.objects);
         for ((resource, reason), Group { count, first_key }) in self.unreadable.iter().take(GROUPS_SHOWN) {
             text += &printable(&format!("{count:9} {resource}, such as {first_key}: {reason}"));
             text += "\n";
@@ -99,7 +102,7 @@ impl Findings {
 
 fn why_unreadable(remark: &ValueRemark) -> Option<String> {
     match remark {
-        ValueRemark::Undecryptable(key) => Some(format!("it is encrypted with {key}")),
+        ValueRemark::Undecryptable(key) => Some(format!("it can't be decrypted; it was written with {key}")),
         ValueRemark::Undecodable(reason) => Some(reason.clone()),
         ValueRemark::NoResource => Some("no built-in resource or readable CRD has this key".to_owned()),
         _ => None,

@@ -260,6 +260,7 @@ fn explain(remark: &ValueRemark, own: KubernetesVersion) -> Option<(Severity, St
             "no built-in resource or CRD has these keys; they are kept, but not served".to_owned(),
             "if kubectl does not list these objects today, they are leftovers that you can ignore or delete",
         ),
+        ValueRemark::ServerRecord => return None,
         ValueRemark::NoLongerServed => (
             Severity::Warning,
             format!("Kubernetes {own} would not serve them with these flags"),

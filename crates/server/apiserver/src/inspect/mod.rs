@@ -60,6 +60,8 @@ pub enum ValueRemark {
     Uncompiled(String),
     /// Its key belongs to no resource.
     NoResource,
+    /// It is no object, but a record of the API servers, such as their addresses. It is not decoded.
+    ServerRecord,
     /// The new Kubernetes version does not serve its resource.
     NoLongerServed,
     /// In a new object, only the new Kubernetes version would reject or drop this field.
@@ -131,9 +133,15 @@ impl ValueInspector {
         let Some(resource) = resource.cloned() else {
             // The keys of custom resources begin with their group.
             let name = if first.contains('.') { first_two } else { first };
-            let remarks =
-                if SERVER_PREFIXES.contains(&first) { Vec::new() } else { vec![ValueRemark::NoResource] };
-            return InspectedValue { resource: format!("{}{name}", self.storage_prefix), remarks };
+            let remark = if SERVER_PREFIXES.contains(&first) {
+                ValueRemark::ServerRecord
+            } else {
+                ValueRemark::NoResource
+            };
+            return InspectedValue {
+                resource: format!("{}{name}", self.storage_prefix),
+                remarks: vec![remark],
+            };
         };
 
         let remarks = match self.encryption.decrypt(key, Bytes::copy_from_slice(stored)).await {
