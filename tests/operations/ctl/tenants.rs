@@ -114,12 +114,48 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     shell.run(&remove).await.assert_failure("not confirmed");
     shell.ok(&format!("echo blue | {remove}; green create configmap last")).await;
     assert_eq!(shell.ok("pintle ctl get /blue/ --prefix; pintle ctl user list").await, "green\nroot\n");
+    removed_values_stay_hidden(&shell).await;
     shell.run("pintle ctl tenant add blue").await.assert_failure("belongs to an earlier tenant");
     shell.ok("rm tenant-blue.*; pintle ctl tenant add blue").await;
     let earlier = "pintle ctl tenant restore blue --to-revision 100 --yes";
     shell.run(earlier).await.assert_failure("--from-earlier-tenant");
     shell.until(&format!("{restore} 2>&1 | grep 'blue was added after that moment'")).await;
     shell.run(&format!("{as_blue} get /blue/ --prefix --rev 100")).await.assert_failure("compacted");
+
+    spare_the_next_owner(&shell, "remove blue").await;
+    spare_the_next_owner(&shell, "restore blue --to-revision 100 --from-earlier-tenant").await;
+}
+
+/// The events of the last deletions have the previous values, so the revision before the record must be hidden, too.
+async fn removed_values_stay_hidden(shell: &Shell) {
+    let record =
+        crate::support::json_output(shell.run("pintle ctl get pintle/tenants/removed/blue -w json").await);
+    let revision = record["kvs"][0]["mod_revision"].as_u64().unwrap();
+    assert_eq!(shell.ok(&format!("pintle ctl get /blue/ --prefix --rev {revision}")).await, "");
+
+    shell.ok("pintle ctl role grant-permission green read /blue/ --prefix").await;
+    let read = format!(
+        "pintle ctl --cert tenant-green.crt --key tenant-green.key get /blue/ --prefix --rev {}",
+        revision - 1
+    );
+    shell.run(&read).await.assert_failure("compacted");
+    shell.ok("pintle ctl role revoke-permission green /blue/ --prefix").await;
+}
+
+/// The name goes to another tenant while a command waits at its question.
+async fn spare_the_next_owner(shell: &Shell, command: &str) {
+    let script = format!(
+        "rm -f asked
+        {{
+            until grep -qs 'to go on' asked; do sleep 0.1; done
+            {{ pintle ctl tenant remove blue --yes; rm tenant-blue.*; pintle ctl tenant add blue; pintle ctl put /blue/new 1; }} >&2
+            echo blue
+        }} | pintle ctl tenant {command} 2>asked || {{ cat asked >&2; false; }}"
+    );
+    shell.run(&script).await.assert_failure("may have another owner");
+
+    let keys = "pintle ctl --cert tenant-blue.crt --key tenant-blue.key get /blue/ --prefix --keys-only";
+    assert_eq!(shell.ok(keys).await.trim(), "/blue/new");
 }
 
 /// The tenant's API server keeps running, and never gets access to an empty prefix.

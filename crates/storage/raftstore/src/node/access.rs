@@ -71,26 +71,36 @@ impl Node {
     /// after it has read: the member may have applied a revocation and then further writes in the meantime.
     pub(crate) fn check_read(&self, key: &[u8], range_end: &[u8], revision: i64) -> Result<()> {
         self.check(|state, user| state.check(user, |held| held.may_read(key, range_end)))?;
-        self.check_revision(revision)
+        self.check_revision(key, range_end, revision)
     }
 
     /// Rejects a transaction that reads below the oldest revision of a tenant, in any branch.
     pub(super) fn check_revisions(&self, txn: &TxnRequest) -> Result<()> {
         txn.success.iter().chain(&txn.failure).try_for_each(|operation| match &operation.request {
-            Some(Request::RequestRange(range)) if range.revision > 0 => self.check_revision(range.revision),
+            Some(Request::RequestRange(range)) => {
+                self.check_revision(&range.key, &range.range_end, range.revision)
+            }
             Some(Request::RequestTxn(nested)) => self.check_revisions(nested),
             _ => Ok(()),
         })
     }
 
-    /// The revision below which the client sees nothing. It is 0 unless the client is a tenant.
-    pub(crate) fn oldest_revision(&self) -> u64 {
-        self.with_tenant(|tenant| tenant.oldest_revision).unwrap_or_default()
+    /// The revision below which the client sees nothing of a range. It is 0 for a client that may do everything.
+    pub(crate) fn oldest_revision(&self, key: &[u8], range_end: &[u8]) -> u64 {
+        let (Some(_), Some(user)) = (&self.account, &self.user) else { return 0 };
+        self.store().with_state(|state| match state.rights.restrictions(user) {
+            Ok(Some(_)) => state.oldest_revision(key, range_end),
+            // An unknown user is denied, and must not learn the revision from another error.
+            Ok(None) | Err(_) => 0,
+        })
     }
 
-    fn check_revision(&self, revision: i64) -> Result<()> {
-        let oldest = self.oldest_revision();
-        if revision > 0 && revision.cast_unsigned() < oldest {
+    fn check_revision(&self, key: &[u8], range_end: &[u8], revision: i64) -> Result<()> {
+        if revision <= 0 {
+            return Ok(());
+        }
+        let oldest = self.oldest_revision(key, range_end);
+        if revision.cast_unsigned() < oldest {
             return Err(Error::Compacted { revision: Revision::new(oldest.max(self.compacted())) }.into());
         }
         Ok(())

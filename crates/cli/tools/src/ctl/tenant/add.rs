@@ -1,6 +1,6 @@
 //! `tenant add`. All checks come before the first change.
 
-use super::{Access, access, change, connect, find, get, grant_access, page, read_rights, status, value_of};
+use super::{Access, access, change, find, get, grant_access, page, read_rights, status, value_of};
 use crate::ctl::args::ConnectionArgs;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
 use crate::ctl::print::{bytes, outln};
@@ -55,7 +55,8 @@ fn size(text: &str) -> Result<u64, &'static str> {
 
 pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArgs) -> Result<(), Failure> {
     let name = &args.name;
-    let (mut connection, rights) = connect(cluster).await?;
+    let mut connection = cluster.connect_any().await?;
+    let rights = read_rights(&mut connection).await?;
     check_state(&mut connection, &rights, name).await?;
     check_rights(&rights, name)?;
     let members = connection.member_list(WithoutQuorum::Fail).await?.members;
@@ -86,7 +87,13 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
         find(&rights, name).cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
     tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
     change(&mut connection, Change::Put(tenant)).await?;
-    grant_access(&mut connection, name).await?;
+    // A change of the limit must not bring back the user that a removal has deleted in the meantime.
+    if access(&rights, name) != Access::Prefix {
+        grant_access(&mut connection, name).await?;
+        if !has_access && find(&rights, name).is_ok() {
+            errln!("note: the user {name} had no access to /{name}/, and has it now");
+        }
+    }
     warn_of_weak_isolation(&mut connection, name).await?;
 
     let spec = CertificateSpec::client(name, None);

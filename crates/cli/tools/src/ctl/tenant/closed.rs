@@ -3,6 +3,7 @@
 //! A later command takes it over, because the earlier one may have been interrupted. Each write compares the revision at which
 //! its command closed the tenant. So the earlier command changes no further key, and can't open the tenant.
 
+use super::owner::Owner;
 use crate::ctl::cluster::Connection;
 use bytes::Bytes;
 use pintle_command::failure::Failure;
@@ -18,18 +19,42 @@ pub(super) struct Closed {
 
 impl Closed {
     /// `command` is the command line that completes the work after an interruption.
+    ///
+    /// # Errors
+    /// If the name no longer belongs to `owner`. The tenant then stays as it was.
     pub(super) async fn close(
         connection: &mut Connection,
         name: &str,
+        owner: Owner,
         command: String,
     ) -> Result<Closed, Failure> {
+        let replaced = Failure::with_help(
+            format!(
+                "{name} or its user was added again since this command began, so it may have another owner; nothing was changed"
+            ),
+            "check `pintle ctl tenant list`, and repeat the command only if it is meant for that tenant",
+        );
+        if Owner::of(connection, name).await? != owner {
+            return Err(replaced);
+        }
+
         let key = closed_key(name);
-        let request = PutRequest { key: key.clone(), value: command.into(), ..PutRequest::default() };
+        let request =
+            PutRequest { key: key.clone(), value: command.into(), prev_kv: true, ..PutRequest::default() };
         let response = connection.call(async |member| member.kv.put(request).await).await?;
-        Ok(Closed {
-            key,
-            revision: Revision::new(response.header.unwrap_or_default().revision.cast_unsigned()),
-        })
+        let revision = Revision::new(response.header.unwrap_or_default().revision.cast_unsigned());
+        let closed = Closed { key: key.clone(), revision };
+
+        // No transaction can compare the owner, so it may have changed just before the put.
+        if Owner::of(connection, name).await? == owner {
+            return Ok(closed);
+        }
+        let undo = match response.prev_kv {
+            Some(earlier_command) => Op::put(key, earlier_command.value),
+            None => Op::delete(key),
+        };
+        closed.write(connection, Txn::new().then(undo)).await?;
+        Err(replaced)
     }
 
     /// Runs a transaction, unless another command has taken over.

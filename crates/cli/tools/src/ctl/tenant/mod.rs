@@ -6,6 +6,7 @@
 
 mod add;
 mod closed;
+mod owner;
 mod remove;
 mod restore;
 
@@ -157,12 +158,6 @@ fn find<'a>(rights: &'a Rights, name: &str) -> Result<&'a Tenant, Failure> {
     let tenant = rights.tenant(name.as_bytes());
     let help = "`pintle ctl tenant list` shows the tenants";
     tenant.ok_or_else(|| Failure::with_help(format!("there is no tenant {name}"), help))
-}
-
-async fn connect(cluster: &Cluster) -> Result<(Connection, Rights), Failure> {
-    let mut connection = cluster.connect_any().await?;
-    let rights = read_rights(&mut connection).await?;
-    Ok((connection, rights))
 }
 
 async fn read_rights(connection: &mut Connection) -> Result<Rights, Failure> {

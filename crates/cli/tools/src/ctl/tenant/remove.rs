@@ -1,7 +1,8 @@
 //! `tenant remove`.
 
 use super::closed::Closed;
-use super::{PROGRESS, change, connect, find, page, value_of};
+use super::owner::Owner;
+use super::{PROGRESS, change, find, page, read_rights, value_of};
 use crate::ctl::auth::call;
 use crate::ctl::cluster::{Cluster, Connection};
 use crate::ctl::print::outln;
@@ -16,9 +17,10 @@ use pintle_wire::pintle::tenants::change_request::Change;
 use prost::Message;
 
 pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Result<(), Failure> {
-    let (mut connection, rights) = connect(cluster).await?;
+    let mut connection = cluster.connect_any().await?;
+    let owner = Owner::of(&mut connection, name).await?;
     if value_of(&mut connection, closed_key(name)).await?.is_none() {
-        find(&rights, name)?;
+        find(&read_rights(&mut connection).await?, name)?;
     }
     let count = page(&mut connection, name, None).await?.count;
     let plan =
@@ -26,13 +28,15 @@ pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Re
     prompt::confirm(&plan, name, is_confirmed)?;
 
     // The token of a login may have expired during the question.
-    let (mut connection, rights) = connect(cluster).await?;
-    let closed = Closed::close(&mut connection, name, format!("tenant remove {name}")).await?;
-    if let Ok(tenant) = find(&rights, name) {
-        closed
-            .write(&mut connection, Txn::new().then(Op::put(removed_key(name), tenant.encode_to_vec())))
-            .await?;
-    }
+    let mut connection = cluster.connect_any().await?;
+    let closed = Closed::close(&mut connection, name, owner, format!("tenant remove {name}")).await?;
+    let rights = read_rights(&mut connection).await?;
+    // A command that was interrupted may have deleted the tenant already, after it had written the record.
+    let record = match find(&rights, name) {
+        Ok(tenant) => Txn::new().then(Op::put(removed_key(name), tenant.encode_to_vec())),
+        Err(_) => Txn::new(),
+    };
+    closed.write(&mut connection, record.clone()).await?;
     if rights.user(name).is_some() {
         call!(connection.user_delete(pb::AuthUserDeleteRequest { name: name.into() }));
     }
@@ -42,7 +46,8 @@ pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Re
 
     delete_keys(&mut connection, &closed, name, count.cast_unsigned()).await?;
     revoke_leases(&mut connection, name).await?;
-    closed.write(&mut connection, Txn::new()).await?;
+    // Members hide the revisions before that of the record, which must include the deletions.
+    closed.write(&mut connection, record).await?;
     change(&mut connection, Change::Delete(name.into())).await?;
     closed.finish(&mut connection).await?;
 

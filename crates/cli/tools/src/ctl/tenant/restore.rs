@@ -3,9 +3,10 @@
 //! The tenant has no access meanwhile, and can't read those revisions later. So it never sees a mix of two states.
 
 use super::closed::Closed;
+use super::owner::{Owner, removed_tenant};
 use super::{
-    Access, PROGRESS, STEP_KEYS, access, change, connect, find, grant_access, page, prefix_permission,
-    read_rights, status, value_of,
+    Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, page, prefix_permission, read_rights,
+    status,
 };
 use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::auth::call;
@@ -25,7 +26,6 @@ use pintle_wire::authpb::Permission;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::Tenant;
 use pintle_wire::pintle::tenants::change_request::Change;
-use prost::Message;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +65,9 @@ pub(in crate::ctl) struct RestoreArgs {
 
 pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Failure> {
     let name = &args.name;
-    let (mut connection, rights) = connect(cluster).await?;
+    let mut connection = cluster.connect_any().await?;
+    let owner = Owner::of(&mut connection, name).await?;
+    let rights = read_rights(&mut connection).await?;
     let tenant = restorable(&mut connection, &rights, args).await?;
     let current = page(&mut connection, name, None).await?;
 
@@ -96,7 +98,14 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
     let help = format!(
         "if `pintle ctl tenant list` keeps showing no access for {name}, repeat the restore with {flags}"
     );
-    replace(cluster, tenant, archived, &moment).await.map_err(|error| Failure::with_help(error, &help))
+
+    // The token of the first login may have expired by now.
+    let mut connection = cluster.connect_any().await?;
+    let closed =
+        Closed::close(&mut connection, name, owner, format!("tenant restore {name} {flags}")).await?;
+    replace(connection, closed, tenant, archived, &moment)
+        .await
+        .map_err(|error| Failure::with_help(error, &help))
 }
 
 /// The tenant as it is, or as it was before its removal.
@@ -125,8 +134,8 @@ async fn restorable(
             "if they are to be replaced, first run `pintle ctl tenant add` with --adopt",
         ));
     }
-    match value_of(connection, removed_key(name)).await?.filter(|encoded| !encoded.is_empty()) {
-        Some(encoded) => Tenant::decode(encoded).map_err(failed),
+    match removed_tenant(connection, name).await? {
+        Some(tenant) => Ok(tenant),
         None if args.from_earlier_tenant => {
             errln!("warning: {name} gets no limit; set one with `pintle ctl tenant add {name} --limit SIZE`");
             let created_revision = connection.current_revision().await.map_err(failed)?.cast_unsigned();
@@ -211,17 +220,13 @@ async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, F
 }
 
 async fn replace(
-    cluster: &Cluster,
+    mut connection: Connection,
+    closed: Closed,
     tenant: Tenant,
     archived: Records,
     moment: &Moment,
 ) -> Result<(), Failure> {
     let name = &tenant.name;
-    // The token of the first login may have expired by now.
-    let mut connection = cluster.connect_any().await?;
-    let closed =
-        Closed::close(&mut connection, name, format!("tenant restore {name} {}", moment.flags())).await?;
-
     let rights = read_rights(&mut connection).await?;
     if find(&rights, name).is_err() {
         change(&mut connection, Change::Put(tenant.clone())).await?;

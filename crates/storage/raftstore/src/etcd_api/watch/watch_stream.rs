@@ -345,7 +345,7 @@ impl WatchPermission {
         let client = service.identify(credentials, Needs::Permissions).await?;
         client.authorize(|state, user| state.check(user, |held| held.may_read(key, range_end))).await?;
         Ok(WatchPermission {
-            oldest_revision: client.oldest_revision(),
+            oldest_revision: client.oldest_revision(key, range_end),
             _counted: client.count_watch(key.len() + range_end.len())?,
             client,
             key: key.clone(),

@@ -3,6 +3,7 @@
 //! Members remove compacted values at different times, so they don't agree on the size of a tenant's history. That is
 //! why limits are checked before a write is proposed, as the quota of the cluster is, and never when it is applied.
 
+mod hidden_history;
 mod life_cycle;
 mod limit;
 mod reads;

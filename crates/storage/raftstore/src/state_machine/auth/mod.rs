@@ -13,6 +13,7 @@ mod tenants;
 pub use permissions::Permissions;
 pub use pintle_wire::pintle::command::AuthError;
 pub use tenants::lease_ids;
+pub(crate) use tenants::prefix_bounds;
 
 use bytes::Bytes;
 use pintle_wire::authpb::{Role, User};
@@ -90,8 +91,7 @@ impl Rights {
 
     /// The users without the role `root` who may read or write any key of a tenant.
     pub fn users_with_access(&self, tenant: &str) -> impl Iterator<Item = &str> {
-        // The byte after the slash is the digit 0.
-        let [start, end] = ['/', '0'].map(|last| format!("/{tenant}{last}").into_bytes());
+        let [start, end] = prefix_bounds(tenant.as_bytes());
         let has_access = move |held: &Permissions| held.reach_into(&start, &end);
         let users = self.permissions.iter().filter(move |(_, held)| held.as_ref().is_some_and(&has_access));
         users.map(|(name, _)| name.as_str())

@@ -14,6 +14,11 @@ pub(super) fn check_name(name: &str, others: &[Tenant]) -> Result<(), AuthError>
     require(others.iter().all(|other| lease_ids(&other.name) != lease_ids(name)), AuthError::SimilarTenant)
 }
 
+/// The first key of a tenant's prefix, and the first one after it. The byte after the slash is the digit 0.
+pub(crate) fn prefix_bounds(tenant: &[u8]) -> [Vec<u8>; 2] {
+    [b"/", b"0"].map(|last| [b"/", tenant, last].concat())
+}
+
 /// The IDs of a tenant's leases. Their upper half is a hash of its name, so no lease has to store its owner.
 pub fn lease_ids(tenant: &str) -> RangeInclusive<i64> {
     let hash = (crc32c::crc32c(tenant.as_bytes()) >> 1).max(1);

@@ -4,11 +4,14 @@ use super::client::{next, watch_response};
 use super::{Call, Client, DENIED, Members, add_user_with_role, put_tenant, with_users};
 use crate::fixtures::{delete, get, put, txn};
 use futures_util::{StreamExt, stream};
-use pintle_raftstore::node::tenants::{Limit, closed_key};
+use pintle_raftstore::key_index::Span;
+use pintle_raftstore::node::tenants::{Limit, closed_key, removed_key};
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_storage::Error;
 use pintle_testkit::eventually;
 use pintle_testkit::random::Rng;
+use pintle_wire::authpb::Permission;
+use pintle_wire::authpb::permission::Type;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::etcdserverpb::request_op::Request::{RequestPut, RequestRange, RequestTxn};
 use pintle_wire::pintle::command::AuthError;
@@ -232,6 +235,42 @@ async fn a_closed_tenant_is_denied_whatever_its_roles_are() {
             Call::watch(get(&key)),
         ] {
             assert_eq!(client.send(&call).await.err().as_deref(), expected, "{}", call.description);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_oldest_revision_holds_for_each_user_who_reads_keys_of_the_tenant() {
+    let members = with_users(Members::start_single().await).await;
+    let node = members.node(0);
+    for key in ["/blue/key", "/blue/key"] {
+        node.put(put(key, "1")).await.unwrap();
+    }
+    put_tenant(node, "blue", 0, 3).await;
+    let everything = Permission { perm_type: Type::Read.into(), key: "\0".into(), range_end: "\0".into() };
+    let grant = pb::AuthRoleGrantPermissionRequest { name: "nobody".into(), perm: Some(everything) };
+    node.change_rights(Change::GrantPermission(grant)).await.unwrap();
+
+    assert_only_blue_is_hidden(node).await;
+
+    node.put(pb::PutRequest { key: removed_key("blue"), ..Default::default() }).await.unwrap();
+    node.change_rights(Change::DeleteTenant("blue".into())).await.unwrap();
+    assert_only_blue_is_hidden(node).await;
+}
+
+/// Reads revision 2 with each range between the keys around `/blue/`.
+async fn assert_only_blue_is_hidden(node: &Node) {
+    let keys = ["/", "/blu/a", "/blue", "/blue-a/", "/blue/", "/blue/key", "/blue0", "/blue0/", "/green/a"];
+    let reader = node.for_user("nobody".into());
+    for (position, key) in keys.into_iter().enumerate() {
+        for end in ["", "\0"].iter().chain(&keys[position + 1..]) {
+            let range = pb::RangeRequest { revision: 2, range_end: (*end).into(), ..get(key) };
+            let span = Span::of(&range.key, &range.range_end);
+            let has_blue_keys = span.contains(b"/blue/") || span.contains(b"/blue/key");
+
+            let is_hidden =
+                matches!(reader.range(&range).await, Err(NodeError::Storage(Error::Compacted { .. })));
+            assert_eq!(is_hidden, has_blue_keys, "{range:?}");
         }
     }
 }
