@@ -1,8 +1,8 @@
 //! `cargo verify`: the checks of CI, except `.ci/lint` and `.ci/manual`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > tests > all tests > shapes > cluster > chaos > soak > benchmarks > instructions
-//!                                     in the background: model > simulate             > wire > rustdoc
+//! format > features > lint and build > catalog > tests > other tests > shapes > cluster > chaos > soak > benchmarks > instructions
+//!                                     in the background: model > simulate               > wire > rustdoc
 //! ```
 //!
 //! Tests of real processes often wait for timers. The stages that no clock affects use the cores meanwhile.
@@ -68,7 +68,7 @@ fn verify(stages: &mut Stages, args: &Args) -> Outcome {
     stages.run("catalog", "run `cargo catalog CHECKOUT...` and commit what it writes", catalog::verify)?;
 
     stages.run("tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests"]))))?;
-    stages.run_together(|stages| all_tests(stages, args), model_and_simulations)?;
+    stages.run_together(|stages| other_tests(stages, args), model_and_simulations)?;
     // These builds can't begin earlier: they lock the target directory, in which some tests build programs.
     stages.run_together(workloads, further_builds)
 }
@@ -78,8 +78,9 @@ fn further_builds(stages: &mut Stages) -> Outcome {
     stages.run("rustdoc", "fix the doc comment that the warning names", rustdoc)
 }
 
-fn all_tests(stages: &mut Stages, args: &Args) -> Outcome {
-    stages.run("all tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--all"]))))?;
+fn other_tests(stages: &mut Stages, args: &Args) -> Outcome {
+    stages
+        .run("other tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--second-tier"]))))?;
     stages.run("shapes", "run the failed test alone: `PINTLE_TEST_SHAPE=SHAPE cargo tests NAME`", || {
         SHAPES.iter().try_for_each(|shape| program::run(linting(&mut cargo(&["tests", "--shape", shape]))))
     })?;
