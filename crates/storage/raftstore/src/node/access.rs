@@ -6,8 +6,10 @@
 use super::accounts::is_only_call;
 use super::propose::AppliedCommand;
 use super::{Node, Result};
+use crate::key_index::Span;
 use crate::state_machine::auth::{AuthError, Permissions, Rights};
 use crate::state_machine::{State, operations};
+use bytes::Bytes;
 use pintle_storage::{Error, Revision, Urgency, with_urgency};
 use pintle_wire::etcdserverpb::TxnRequest;
 use pintle_wire::etcdserverpb::request_op::Request;
@@ -69,9 +71,23 @@ impl Node {
 
     /// Checks that the client may read a range at `revision`, which is 0 for the current one. A reader must call this
     /// after it has read: the member may have applied a revocation and then further writes in the meantime.
-    pub(crate) fn check_read(&self, key: &[u8], range_end: &[u8], revision: i64) -> Result<()> {
+    pub(crate) fn check_read(&self, key: &Bytes, range_end: &Bytes, revision: i64) -> Result<()> {
         self.check(|state, user| state.check(user, |held| held.may_read(key, range_end)))?;
+        self.check_open(|closed| closed.overlaps(&Span::of(key, range_end)))?;
         self.check_revision(key, range_end, revision)
+    }
+
+    /// Denies a transaction that names a key of a closed tenant, in any branch.
+    pub(super) fn check_txn_open(&self, txn: &TxnRequest) -> Result<()> {
+        self.check_open(|closed| names_key_in(txn, closed))
+    }
+
+    /// Denies a client without the role `root` if its call `uses` the keys of a closed tenant.
+    fn check_open(&self, uses: impl Fn(&Span) -> bool) -> Result<()> {
+        if self.account.is_none() {
+            return Ok(());
+        }
+        self.check(|state, user| state.check(user, |_| !state.closed_ranges().iter().any(uses)))
     }
 
     /// Rejects a transaction that reads below the oldest revision of a tenant, in any branch.
@@ -86,7 +102,7 @@ impl Node {
     }
 
     /// The revision below which the client sees nothing of a range. It is 0 for a client that may do everything.
-    pub(crate) fn oldest_revision(&self, key: &[u8], range_end: &[u8]) -> u64 {
+    pub(crate) fn oldest_revision(&self, key: &Bytes, range_end: &Bytes) -> u64 {
         let (Some(_), Some(user)) = (&self.account, &self.user) else { return 0 };
         self.store().with_state(|state| match state.rights.restrictions(user) {
             Ok(Some(_)) => state.oldest_revision(key, range_end),
@@ -95,7 +111,7 @@ impl Node {
         })
     }
 
-    fn check_revision(&self, key: &[u8], range_end: &[u8], revision: i64) -> Result<()> {
+    fn check_revision(&self, key: &Bytes, range_end: &Bytes, revision: i64) -> Result<()> {
         if revision <= 0 {
             return Ok(());
         }
@@ -153,7 +169,10 @@ impl Node {
             // The tenant may have been closed during the wait, and other writes may have filled it.
             self.check(|_, _| Ok(()))?;
             match &command {
-                Command::Txn(txn) => _ = self.check_size(txn)?,
+                Command::Txn(txn) => {
+                    self.check_txn_open(txn)?;
+                    self.check_size(txn)?;
+                }
                 Command::LeaseGrant(grant) => self.check_lease_count(grant.ttl)?,
                 _ => {}
             }
@@ -191,6 +210,18 @@ impl Node {
         let applied = self.propose(Command::AuthChange(AuthChange { change: Some(change) })).await?;
         self.inner.command_response(applied).map(drop)
     }
+}
+
+fn names_key_in(txn: &TxnRequest, keys: &Span) -> bool {
+    let overlaps = |key, range_end| keys.overlaps(&Span::of(key, range_end));
+    let mut requests = txn.success.iter().chain(&txn.failure).flat_map(|operation| &operation.request);
+    txn.compare.iter().any(|compare| overlaps(&compare.key, &compare.range_end))
+        || requests.any(|request| match request {
+            Request::RequestRange(range) => overlaps(&range.key, &range.range_end),
+            Request::RequestPut(put) => keys.contains(&put.key),
+            Request::RequestDeleteRange(delete) => overlaps(&delete.key, &delete.range_end),
+            Request::RequestTxn(nested) => names_key_in(nested, keys),
+        })
 }
 
 /// The turn of a write. A cancelled write is still replicated, so its turn does not end at once. Otherwise a client

@@ -133,7 +133,10 @@ impl Node {
         if !is_txn_serializable(request) {
             self.linearize().instrument(spans::read_index()).await?;
         }
-        let check = || self.check(|state, user| state.check(user, |held| held.permits_txn(state, request)));
+        let check = || {
+            self.check(|state, user| state.check(user, |held| held.permits_txn(state, request)))?;
+            self.check_txn_open(request)
+        };
         check()?;
 
         let store = &self.inner.store;

@@ -1,5 +1,6 @@
 //! `tenant add`. All checks come before the first change.
 
+use super::fence::Fence;
 use super::{Access, access, change, find, get, grant_access, page, read_rights, status, value_of};
 use crate::ctl::args::ConnectionArgs;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
@@ -86,10 +87,11 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     let mut tenant =
         find(&rights, name).cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
     tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
-    change(&mut connection, Change::Put(tenant)).await?;
+    let fence = Fence::while_open(name);
+    change(&mut connection, &fence, Change::Put(tenant)).await?;
     // A change of the limit must not bring back the user that a removal has deleted in the meantime.
     if access(&rights, name) != Access::Prefix {
-        grant_access(&mut connection, name).await?;
+        grant_access(&mut connection, &fence, name).await?;
         if !has_access && find(&rights, name).is_ok() {
             errln!("note: the user {name} had no access to /{name}/, and has it now");
         }

@@ -1,20 +1,22 @@
 //! A tenant that one command has closed, to replace or delete its keys.
 //!
-//! A later command takes it over, because the earlier one may have been interrupted. Each write compares the revision at which
-//! its command closed the tenant. So the earlier command changes no further key, and can't open the tenant.
+//! A later command takes it over, because the earlier one may have been interrupted. The earlier one then fails at its
+//! [`Fence`], so it changes nothing more, and can't open the tenant.
 
+use super::fence::Fence;
 use super::owner::Owner;
+use super::{change, find, read_rights};
 use crate::ctl::cluster::Connection;
 use bytes::Bytes;
 use pintle_command::failure::Failure;
 use pintle_raftstore::node::tenants::closed_key;
-use pintle_storage::etcd::messages::txn_request;
-use pintle_storage::{Compare, Op, Revision, Txn};
+use pintle_storage::{Op, Revision, Txn};
 use pintle_wire::etcdserverpb::PutRequest;
+use pintle_wire::pintle::tenants::change_request::Change;
 
 pub(super) struct Closed {
     key: Bytes,
-    revision: Revision,
+    pub(super) fence: Fence,
 }
 
 impl Closed {
@@ -43,34 +45,27 @@ impl Closed {
             PutRequest { key: key.clone(), value: command.into(), prev_kv: true, ..PutRequest::default() };
         let response = connection.call(async |member| member.kv.put(request).await).await?;
         let revision = Revision::new(response.header.unwrap_or_default().revision.cast_unsigned());
-        let closed = Closed { key: key.clone(), revision };
+        let fence = Fence::while_closed_at(name, revision);
 
         // No transaction can compare the owner, so it may have changed just before the put.
-        if Owner::of(connection, name).await? == owner {
-            return Ok(closed);
+        if Owner::of(connection, name).await? != owner {
+            let undo = match response.prev_kv {
+                Some(earlier_command) => Op::put(key, earlier_command.value),
+                None => Op::delete(key),
+            };
+            fence.write(connection, Txn::new().then(undo)).await?;
+            return Err(replaced);
         }
-        let undo = match response.prev_kv {
-            Some(earlier_command) => Op::put(key, earlier_command.value),
-            None => Op::delete(key),
-        };
-        closed.write(connection, Txn::new().then(undo)).await?;
-        Err(replaced)
-    }
 
-    /// Runs a transaction, unless another command has taken over.
-    pub(super) async fn write(&self, connection: &mut Connection, txn: Txn) -> Result<(), Failure> {
-        let request = txn_request(txn.when(Compare::unchanged(self.key.clone(), self.revision)));
-        if connection.call(async |member| member.kv.txn(request).await).await?.succeeded {
-            return Ok(());
+        // Members check open watches again at each change of the rights. This one ends the watches of the closed keys.
+        if let Ok(tenant) = find(&read_rights(connection).await?, name) {
+            change(connection, &fence, Change::Put(tenant.clone())).await?;
         }
-        Err(Failure::with_help(
-            "a later restore or removal of this tenant has taken over",
-            "wait for that command, and then check `pintle ctl tenant list`",
-        ))
+        Ok(Closed { key, fence })
     }
 
     /// Lets the members admit the tenant's user again, if that exists.
     pub(super) async fn finish(self, connection: &mut Connection) -> Result<(), Failure> {
-        self.write(connection, Txn::new().then(Op::delete(self.key.clone()))).await
+        self.fence.write(connection, Txn::new().then(Op::delete(self.key))).await
     }
 }

@@ -6,6 +6,7 @@
 
 mod add;
 mod closed;
+mod fence;
 mod owner;
 mod remove;
 mod restore;
@@ -15,6 +16,7 @@ use super::auth::{call, permission};
 use super::cluster::{Cluster, Connection};
 use super::print::{Format, Table, bytes, json};
 use bytes::Bytes;
+use fence::Fence;
 use pintle_command::failure::Failure;
 use pintle_raftstore::node::tenants::closed_key;
 use pintle_raftstore::state_machine::auth::Rights;
@@ -133,24 +135,22 @@ fn prefix_permission(name: &str) -> Permission {
 }
 
 /// Adds what is missing of the tenant's role and user. The user gets its role last.
-async fn grant_access(connection: &mut Connection, name: &str) -> Result<(), Failure> {
+async fn grant_access(connection: &mut Connection, fence: &Fence, name: &str) -> Result<(), Failure> {
     let rights = read_rights(connection).await?;
     if rights.role(name).is_none() {
-        call!(connection.role_add(pb::AuthRoleAddRequest { name: name.into() }));
+        call!(connection.role_add(fence.request(pb::AuthRoleAddRequest { name: name.into() })));
     }
     let request =
         pb::AuthRoleGrantPermissionRequest { name: name.into(), perm: Some(prefix_permission(name)) };
-    call!(connection.role_grant_permission(request));
+    call!(connection.role_grant_permission(fence.request(request)));
 
     if rights.user(name).is_none() {
         let options = Some(UserAddOptions { no_password: true });
-        call!(connection.user_add(pb::AuthUserAddRequest {
-            name: name.into(),
-            options,
-            ..Default::default()
-        }));
+        let request = pb::AuthUserAddRequest { name: name.into(), options, ..Default::default() };
+        call!(connection.user_add(fence.request(request)));
     }
-    call!(connection.user_grant_role(pb::AuthUserGrantRoleRequest { user: name.into(), role: name.into() }));
+    let request = pb::AuthUserGrantRoleRequest { user: name.into(), role: name.into() };
+    call!(connection.user_grant_role(fence.request(request)));
     Ok(())
 }
 
@@ -184,8 +184,8 @@ async fn get(connection: &mut Connection) -> Result<GetResponse, Failure> {
     connection.call(async |member| member.tenants.get(GetRequest {}).await.map_err(explain)).await
 }
 
-async fn change(connection: &mut Connection, change: Change) -> Result<(), Failure> {
-    let request = ChangeRequest { change: Some(change) };
+async fn change(connection: &mut Connection, fence: &Fence, change: Change) -> Result<(), Failure> {
+    let request = fence.request(ChangeRequest { change: Some(change) });
     connection.call(async |member| member.tenants.change(request).await).await.map(drop)
 }
 

@@ -1,6 +1,7 @@
 //! `tenant remove`.
 
 use super::closed::Closed;
+use super::fence::Fence;
 use super::owner::Owner;
 use super::{PROGRESS, change, find, page, read_rights, value_of};
 use crate::ctl::auth::call;
@@ -9,12 +10,11 @@ use crate::ctl::print::outln;
 use crate::ctl::prompt;
 use pintle_command::failure::Failure;
 use pintle_command::terminal::progress_bar;
-use pintle_raftstore::node::tenants::{closed_key, removed_key};
+use pintle_raftstore::node::tenants::closed_key;
 use pintle_raftstore::state_machine::auth::lease_ids;
 use pintle_storage::{Op, Txn};
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::change_request::Change;
-use prost::Message;
 
 pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
@@ -30,25 +30,19 @@ pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Re
     // The token of a login may have expired during the question.
     let mut connection = cluster.connect_any().await?;
     let closed = Closed::close(&mut connection, name, owner, format!("tenant remove {name}")).await?;
+    let fence = &closed.fence;
     let rights = read_rights(&mut connection).await?;
-    // A command that was interrupted may have deleted the tenant already, after it had written the record.
-    let record = match find(&rights, name) {
-        Ok(tenant) => Txn::new().then(Op::put(removed_key(name), tenant.encode_to_vec())),
-        Err(_) => Txn::new(),
-    };
-    closed.write(&mut connection, record.clone()).await?;
     if rights.user(name).is_some() {
-        call!(connection.user_delete(pb::AuthUserDeleteRequest { name: name.into() }));
+        call!(connection.user_delete(fence.request(pb::AuthUserDeleteRequest { name: name.into() })));
     }
     if rights.role(name).is_some() {
-        call!(connection.role_delete(pb::AuthRoleDeleteRequest { role: name.into() }));
+        call!(connection.role_delete(fence.request(pb::AuthRoleDeleteRequest { role: name.into() })));
     }
 
-    delete_keys(&mut connection, &closed, name, count.cast_unsigned()).await?;
-    revoke_leases(&mut connection, name).await?;
-    // Members hide the revisions before that of the record, which must include the deletions.
-    closed.write(&mut connection, record).await?;
-    change(&mut connection, Change::Delete(name.into())).await?;
+    delete_keys(&mut connection, fence, name, count.cast_unsigned()).await?;
+    revoke_leases(&mut connection, fence, name).await?;
+    // The member hides the revisions before this change, which must include the deletions.
+    change(&mut connection, fence, Change::Delete(name.into())).await?;
     closed.finish(&mut connection).await?;
 
     outln!("Tenant {name} removed. Its certificate would work again for a new tenant with this name,");
@@ -58,7 +52,7 @@ pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Re
 
 async fn delete_keys(
     connection: &mut Connection,
-    closed: &Closed,
+    fence: &Fence,
     name: &str,
     count: u64,
 ) -> Result<(), Failure> {
@@ -71,17 +65,19 @@ async fn delete_keys(
 
         bar.inc(kvs.len() as u64);
         let deletions = kvs.into_iter().fold(Txn::new(), |txn, found| txn.then(Op::delete(found.key)));
-        closed.write(connection, deletions).await?;
+        fence.write(connection, deletions).await?;
     }
 }
 
 /// They would count against the limit of the next tenant with this name. One that has keys is in use elsewhere, and stays.
-async fn revoke_leases(connection: &mut Connection, name: &str) -> Result<(), Failure> {
+async fn revoke_leases(connection: &mut Connection, fence: &Fence, name: &str) -> Result<(), Failure> {
     let mut leases = connection
         .call(async |member| member.lease.lease_leases(pb::LeaseLeasesRequest {}).await)
         .await?
         .leases;
     leases.retain(|lease| lease_ids(name).contains(&lease.id));
+    // After a takeover, the list could have the leases of the next tenant.
+    fence.write(connection, Txn::new()).await?;
 
     let bar = progress_bar(PROGRESS, "revoking", leases.len() as u64);
     for pb::LeaseStatus { id } in leases {

@@ -3,6 +3,7 @@
 //! The tenant has no access meanwhile, and can't read those revisions later. So it never sees a mix of two states.
 
 use super::closed::Closed;
+use super::fence::Fence;
 use super::owner::{Owner, removed_tenant};
 use super::{
     Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, page, prefix_permission, read_rights,
@@ -227,23 +228,24 @@ async fn replace(
     moment: &Moment,
 ) -> Result<(), Failure> {
     let name = &tenant.name;
+    let fence = &closed.fence;
     let rights = read_rights(&mut connection).await?;
     if find(&rights, name).is_err() {
-        change(&mut connection, Change::Put(tenant.clone())).await?;
+        change(&mut connection, fence, Change::Put(tenant.clone())).await?;
     }
-    // This ends its watches, and the writes that members have already proposed.
+    // This stops the writes that members have already proposed. It is also all that members of 0.3 enforce.
     if access(&rights, name) == Access::Prefix {
         let Permission { key, range_end, .. } = prefix_permission(name);
         let request = pb::AuthRoleRevokePermissionRequest { role: name.into(), key, range_end };
-        call!(connection.role_revoke_permission(request));
+        call!(connection.role_revoke_permission(fence.request(request)));
     }
 
     let changes = differences(&mut connection, name, archived).await?;
     let count = changes.len();
-    write(&mut connection, &closed, changes).await?;
+    write(&mut connection, fence, changes).await?;
     // The put makes a new revision. The events of the last one have the replaced values, which may be another owner's.
-    closed.write(&mut connection, Txn::new().then(Op::put(removed_key(name), ""))).await?;
-    closed.write(&mut connection, Txn::new().then(Op::delete(removed_key(name)))).await?;
+    fence.write(&mut connection, Txn::new().then(Op::put(removed_key(name), ""))).await?;
+    fence.write(&mut connection, Txn::new().then(Op::delete(removed_key(name)))).await?;
 
     let mut tenant = find(&read_rights(&mut connection).await?, name)?.clone();
     tenant.oldest_revision = connection.current_revision().await.map_err(failed)?.cast_unsigned();
@@ -251,8 +253,8 @@ async fn replace(
         // The name has gone back to an earlier owner, so the time in between is somebody else's.
         tenant.created_revision = tenant.oldest_revision;
     }
-    change(&mut connection, Change::Put(tenant)).await?;
-    grant_access(&mut connection, name).await?;
+    change(&mut connection, fence, Change::Put(tenant)).await?;
+    grant_access(&mut connection, fence, name).await?;
     closed.finish(&mut connection).await?;
     outln!("Tenant {name} restored; keys changed: {count}. Restart its controllers and schedulers.");
     Ok(())
@@ -288,7 +290,7 @@ async fn differences(
     }
 }
 
-async fn write(connection: &mut Connection, closed: &Closed, changes: Records) -> Result<(), Failure> {
+async fn write(connection: &mut Connection, fence: &Fence, changes: Records) -> Result<(), Failure> {
     let bar = progress_bar(PROGRESS, "writing", changes.len() as u64);
     let mut changes = changes.into_iter().peekable();
     while changes.peek().is_some() {
@@ -315,7 +317,7 @@ async fn write(connection: &mut Connection, closed: &Closed, changes: Records) -
         }
 
         bar.inc(txn.success.len() as u64);
-        closed.write(connection, txn).await?;
+        fence.write(connection, txn).await?;
     }
     Ok(())
 }

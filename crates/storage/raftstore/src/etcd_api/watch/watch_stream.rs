@@ -344,6 +344,7 @@ impl WatchPermission {
         let WatchCreateRequest { key, range_end, .. } = request;
         let client = service.identify(credentials, Needs::Permissions).await?;
         client.authorize(|state, user| state.check(user, |held| held.may_read(key, range_end))).await?;
+        client.check_read(key, range_end, 0)?;
         Ok(WatchPermission {
             oldest_revision: client.oldest_revision(key, range_end),
             _counted: client.count_watch(key.len() + range_end.len())?,

@@ -4,29 +4,25 @@
 use super::life_cycle::removed_key;
 use crate::key_index::{Span, first_segment};
 use crate::state_machine::State;
-use crate::state_machine::auth::prefix_bounds;
+use crate::state_machine::auth::keys_of_tenant;
 use bytes::Bytes;
-use pintle_storage::KeyRange;
 
 impl State {
     /// The revision below which a range in the form of etcd's requests is hidden. It is the highest one of the tenants
     /// that have or had keys in the range.
-    pub(in crate::node) fn oldest_revision(&self, key: &[u8], range_end: &[u8]) -> u64 {
+    pub(in crate::node) fn oldest_revision(&self, key: &Bytes, range_end: &Bytes) -> u64 {
         // Almost all ranges are below one prefix, and must not cost more with each further tenant.
         let name = first_segment(key);
         if range_end.is_empty() || name.is_some_and(|name| ends_in_prefix(range_end, name)) {
             return name.map_or(0, |name| self.oldest_revision_of(name));
         }
 
-        let has_keys_in_range = |name: &Bytes| {
-            let [start, end] = prefix_bounds(name);
-            key < &end[..] && (range_end == [0] || &start[..] < range_end)
-        };
-        let overlapped = self.tenant_names().into_iter().filter(has_keys_in_range);
+        let range = Span::of(key, range_end);
+        let overlapped = self.tenant_names().into_iter().filter(|name| keys_of_tenant(name).overlaps(&range));
         overlapped.map(|name| self.oldest_revision_of(&name)).max().unwrap_or_default()
     }
 
-    /// A removal writes its record again after its last deletion, so the revision of that record hides all its values.
+    /// The record of a removal is written after its last deletion, so the revision of that record hides all its values.
     fn oldest_revision_of(&self, name: &[u8]) -> u64 {
         if let Some(tenant) = self.rights.tenant(name) {
             return tenant.oldest_revision;
@@ -37,10 +33,7 @@ impl State {
 
     /// The names of all current and removed tenants.
     fn tenant_names(&self) -> Vec<Bytes> {
-        let (start, end) = KeyRange::prefix(removed_key("")).to_etcd();
-        let records = Span::of(&start, &end);
-        let removed =
-            self.index.range(&records, None).map(|record| record.key.to_bytes().slice(start.len()..));
+        let removed = self.names_below(removed_key(""));
         let current = self.rights.state().tenants.iter().map(|tenant| Bytes::from(tenant.name.clone()));
         current.chain(removed).collect()
     }

@@ -11,6 +11,7 @@
 use crate::key_index::Span;
 use crate::node::{Node, NodeError, Result};
 use crate::state_machine::State;
+use crate::state_machine::auth::keys_of_tenant;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_storage::KeyRange;
@@ -18,15 +19,22 @@ use pintle_wire::authpb::User;
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest};
 use pintle_wire::pintle::command::auth_change::Change;
 use pintle_wire::pintle::tenants::Tenant;
+use prost::Message;
 use std::sync::{Arc, Weak};
 
 /// The keys below this can be written in a full storage, because the removal of a tenant frees space.
 pub(in crate::node) const STATE_PREFIX: &str = "pintle/tenants/";
+const CLOSED_PREFIX: &str = "pintle/tenants/closed/";
 
-/// While this key exists, the user with this name is denied all keys, whatever its roles are. The value says why.
+/// While this key exists, the user with this name is denied everything. Other users without the role `root` are denied the
+/// keys of the tenant. The value says why.
 pub fn closed_key(tenant: &str) -> Bytes {
-    format!("{STATE_PREFIX}closed/{tenant}").into()
+    format!("{CLOSED_PREFIX}{tenant}").into()
 }
+
+/// The gRPC metadata in which a change of users, roles or tenants can carry an encoded `Compare`. The member makes the change
+/// only if that holds. So a command that was suspended for a while does not undo the work of a later one.
+pub const CONDITION_METADATA: &str = "pintle-condition-bin";
 
 /// This key has the encoded [`Tenant`] after its removal, until its name is used again.
 pub fn removed_key(tenant: &str) -> Bytes {
@@ -36,6 +44,19 @@ pub fn removed_key(tenant: &str) -> Bytes {
 impl State {
     pub(in crate::node) fn has_key(&self, key: Bytes) -> bool {
         self.index.range(&Span::Key(key), None).next().is_some()
+    }
+
+    /// What follows `prefix` in each key that begins with it.
+    pub(super) fn names_below(&self, prefix: Bytes) -> Vec<Bytes> {
+        let (start, end) = KeyRange::prefix(prefix).to_etcd();
+        let keys = Span::of(&start, &end);
+        self.index.range(&keys, None).map(|record| record.key.to_bytes().slice(start.len()..)).collect()
+    }
+
+    /// The keys of each closed tenant. Usually there is none.
+    pub(in crate::node) fn closed_ranges(&self) -> Vec<Span> {
+        let names = self.names_below(Bytes::from_static(CLOSED_PREFIX.as_bytes()));
+        names.iter().map(|name| keys_of_tenant(name)).collect()
     }
 }
 
@@ -74,6 +95,16 @@ impl Node {
         }
     }
 
+    /// Deletes a tenant, if it exists. The record of its removal keeps its history hidden, and its limit for a restore.
+    pub(crate) async fn delete_tenant(&self, name: String) -> Result<()> {
+        self.linearize().await?;
+        if let Some(tenant) = self.rights().tenant(name.as_bytes()) {
+            let value = tenant.encode_to_vec().into();
+            self.put(PutRequest { key: removed_key(&name), value, ..PutRequest::default() }).await?;
+        }
+        self.change_rights(Change::DeleteTenant(name)).await
+    }
+
     /// Adds a user. If a tenant has or had its name, the user may be a new owner: Kamaji deletes and adds only users and roles.
     pub(crate) async fn add_user(&self, user: User) -> Result<()> {
         self.linearize().await?;
@@ -105,10 +136,9 @@ impl Node {
         let ignore_value = exists(removed_key(name));
         self.put(PutRequest { key: removed_key(name), ignore_value, ..PutRequest::default() }).await?;
 
-        let (start, end) = KeyRange::prefix(format!("/{name}/")).to_etcd();
+        let keys = keys_of_tenant(name.as_bytes());
         let first_revision = move |state: &State| {
-            let span = Span::of(&start, &end);
-            state.index.range(&span, None).map(|key| key.version.created).min().unwrap_or(state.revision)
+            state.index.range(&keys, None).map(|key| key.version.created).min().unwrap_or(state.revision)
         };
         let first = self.run_blocking(move |store| store.with_state(first_revision)).await?;
         tenant.created_revision = tenant.created_revision.max(first);

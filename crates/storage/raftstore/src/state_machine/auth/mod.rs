@@ -12,8 +12,8 @@ mod tenants;
 
 pub use permissions::Permissions;
 pub use pintle_wire::pintle::command::AuthError;
+pub(crate) use tenants::keys_of_tenant;
 pub use tenants::lease_ids;
-pub(crate) use tenants::prefix_bounds;
 
 use bytes::Bytes;
 use pintle_wire::authpb::{Role, User};
@@ -91,8 +91,8 @@ impl Rights {
 
     /// The users without the role `root` who may read or write any key of a tenant.
     pub fn users_with_access(&self, tenant: &str) -> impl Iterator<Item = &str> {
-        let [start, end] = prefix_bounds(tenant.as_bytes());
-        let has_access = move |held: &Permissions| held.reach_into(&start, &end);
+        let keys = keys_of_tenant(tenant.as_bytes());
+        let has_access = move |held: &Permissions| held.reach_into(&keys);
         let users = self.permissions.iter().filter(move |(_, held)| held.as_ref().is_some_and(&has_access));
         users.map(|(name, _)| name.as_str())
     }

@@ -4,6 +4,7 @@
 use super::changes::require;
 use super::tenants::{LEASES_MAX, lease_ids};
 use super::{AuthError, ROOT, Rights};
+use crate::key_index::Span;
 use crate::state_machine::{Lease, State};
 use bytes::Bytes;
 use pintle_wire::authpb::permission::Type;
@@ -83,12 +84,9 @@ impl Permissions {
         self.readable.contain(key, range_end)
     }
 
-    /// Whether the user may read or write any key from `start` on and before `end`.
-    pub(super) fn reach_into(&self, start: &[u8], end: &[u8]) -> bool {
-        let mut ranges = self.readable.0.iter().chain(&self.writable.0);
-        ranges.any(|range| {
-            range.start < end && range.end.as_ref().is_none_or(|range_end| start < &range_end[..])
-        })
+    /// Whether the user may read or write any of these keys.
+    pub(super) fn reach_into(&self, keys: &Span) -> bool {
+        self.readable.0.iter().chain(&self.writable.0).any(|range| range.to_span().overlaps(keys))
     }
 
     /// Whether the user may run both branches of a transaction.
@@ -149,6 +147,15 @@ struct KeyRange {
     start: Bytes,
     /// The first key after the range. `None` if the range has no end.
     end: Option<Bytes>,
+}
+
+impl KeyRange {
+    fn to_span(&self) -> Span {
+        match &self.end {
+            Some(end) => Span::Between(self.start.clone(), end.clone()),
+            None => Span::From(self.start.clone()),
+        }
+    }
 }
 
 impl KeyRanges {

@@ -2,6 +2,8 @@
 
 use super::changes::require;
 use super::{AuthError, ROOT};
+use crate::key_index::Span;
+use pintle_storage::KeyRange;
 use pintle_wire::pintle::tenants::Tenant;
 use std::ops::RangeInclusive;
 
@@ -14,9 +16,10 @@ pub(super) fn check_name(name: &str, others: &[Tenant]) -> Result<(), AuthError>
     require(others.iter().all(|other| lease_ids(&other.name) != lease_ids(name)), AuthError::SimilarTenant)
 }
 
-/// The first key of a tenant's prefix, and the first one after it. The byte after the slash is the digit 0.
-pub(crate) fn prefix_bounds(tenant: &[u8]) -> [Vec<u8>; 2] {
-    [b"/", b"0"].map(|last| [b"/", tenant, last].concat())
+/// The keys below `/NAME/`.
+pub(crate) fn keys_of_tenant(name: &[u8]) -> Span {
+    let (start, end) = KeyRange::prefix([b"/", name, b"/"].concat()).to_etcd();
+    Span::of(&start, &end)
 }
 
 /// The IDs of a tenant's leases. Their upper half is a hash of its name, so no lease has to store its owner.

@@ -3,6 +3,9 @@
 use super::{Members, PASSWORD};
 use crate::fixtures::TIMEOUT;
 use bytes::{Buf, BufMut, Bytes};
+use pintle_raftstore::node::tenants::CONDITION_METADATA;
+use pintle_storage::etcd::messages::txn_request;
+use pintle_storage::{Compare, Revision, Txn};
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::pintle::batch::{CallResponse, call_response};
@@ -10,6 +13,7 @@ use pintle_wire::{GrpcMethod, METHODS};
 use prost::Message;
 use std::fmt::Debug;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::metadata::MetadataValue;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Code, Status, Streaming};
 
@@ -21,11 +25,19 @@ pub(super) struct Call {
     pub(super) method: &'static str,
     pub(super) body: Bytes,
     pub(super) description: String,
+    condition: Option<pb::Compare>,
 }
 
 impl Call {
     pub(super) fn new(method: &'static str, request: impl Message + Debug) -> Call {
-        Call { method, body: request.encode_to_vec().into(), description: format!("{method} {request:?}") }
+        let description = format!("{method} {request:?}");
+        Call { method, body: request.encode_to_vec().into(), description, condition: None }
+    }
+
+    /// The same call, on the condition that `key` was last written at `revision`.
+    pub(super) fn if_unchanged(self, key: Bytes, revision: u64) -> Call {
+        let txn = txn_request(Txn::new().when(Compare::unchanged(key, Revision::new(revision))));
+        Call { condition: txn.compare.into_iter().next(), ..self }
     }
 
     pub(super) fn login(name: &str, password: &str) -> Call {
@@ -88,6 +100,10 @@ impl Client {
         let mut request = tonic::Request::new(call.body.clone());
         if let Some(token) = &self.token {
             request.metadata_mut().insert("token", token.parse().unwrap());
+        }
+        if let Some(condition) = &call.condition {
+            let encoded = MetadataValue::from_bytes(&condition.encode_to_vec());
+            request.metadata_mut().insert_bin(CONDITION_METADATA, encoded);
         }
 
         let mut grpc = tonic::client::Grpc::new(self.channel.clone());

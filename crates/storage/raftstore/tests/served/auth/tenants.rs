@@ -5,7 +5,7 @@ use super::{Call, Client, DENIED, Members, add_user_with_role, put_tenant, with_
 use crate::fixtures::{delete, get, put, txn};
 use futures_util::{StreamExt, stream};
 use pintle_raftstore::key_index::Span;
-use pintle_raftstore::node::tenants::{Limit, closed_key, removed_key};
+use pintle_raftstore::node::tenants::{Limit, closed_key};
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_storage::Error;
 use pintle_testkit::eventually;
@@ -17,6 +17,7 @@ use pintle_wire::etcdserverpb::request_op::Request::{RequestPut, RequestRange, R
 use pintle_wire::pintle::command::AuthError;
 use pintle_wire::pintle::command::auth_change::Change;
 use pintle_wire::pintle::scan::ScanRequest;
+use pintle_wire::pintle::tenants::{ChangeRequest, Tenant, change_request};
 
 /// Bytes that a stored version takes in addition to its key and value.
 const OVERHEAD: usize = 33;
@@ -240,6 +241,71 @@ async fn a_closed_tenant_is_denied_whatever_its_roles_are() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn other_users_are_denied_exactly_the_keys_of_a_closed_tenant() {
+    let members = with_users(Members::start_single().await).await;
+    let node = members.node(0);
+    let everything =
+        Permission { perm_type: Type::Readwrite.into(), key: "\0".into(), range_end: "\0".into() };
+    let grant = pb::AuthRoleGrantPermissionRequest { name: "nobody".into(), perm: Some(everything) };
+    node.change_rights(Change::GrantPermission(grant)).await.unwrap();
+    node.put(pb::PutRequest { key: closed_key("blue"), ..Default::default() }).await.unwrap();
+
+    let client = Client::of(&members, 0).log_in("nobody").await;
+    for (range, has_blue_keys) in ranges_around_blue() {
+        let pb::RangeRequest { key, range_end, .. } = range.clone();
+        let deletion =
+            pb::DeleteRangeRequest { key: key.clone(), range_end: range_end.clone(), prev_kv: false };
+        // A deletion of the closed key itself would open the tenant.
+        let may_delete = !Span::of(&key, &range_end).contains(&closed_key("blue"));
+        let compare = pb::Compare { key, range_end, ..Default::default() };
+        let mut calls = vec![
+            Call::new("KV/Range", range.clone()),
+            Call::new("KV/RangeStream", range.clone()),
+            Call::new("KV/Txn", txn([RequestRange(range.clone())])),
+            Call::new(
+                "KV/Txn",
+                pb::TxnRequest { compare: vec![compare], ..txn([RequestPut(put("/a", "1"))]) },
+            ),
+            Call::watch(range),
+        ];
+        calls.extend(may_delete.then(|| Call::new("KV/DeleteRange", deletion)));
+
+        for call in calls {
+            let error = client.send(&call).await.err();
+            assert_eq!(error.as_deref(), has_blue_keys.then_some(DENIED), "{}", call.description);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_of_rights_is_made_only_while_its_condition_holds() {
+    let members = with_users(Members::start_single().await).await;
+    let node = members.node(0);
+    node.put(pb::PutRequest { key: closed_key("blue"), ..Default::default() }).await.unwrap();
+    let closed_at = node.revision();
+    let calls = || {
+        let tenant = Tenant { name: "red".into(), ..Tenant::default() };
+        add_user_with_role("red").into_iter().chain([
+            change_tenant(change_request::Change::Put(tenant)),
+            change_tenant(change_request::Change::Delete("blue".into())),
+            Call::new("Auth/UserDelete", pb::AuthUserDeleteRequest { name: "blue".into() }),
+            Call::new("Auth/RoleDelete", pb::AuthRoleDeleteRequest { role: "blue".into() }),
+        ])
+    };
+
+    let root = Client::of(&members, 0).log_in("root").await;
+    for (overtaken, current) in calls().zip(calls()) {
+        let before = node.rights();
+        let error = root.send(&overtaken.if_unchanged(closed_key("blue"), closed_at - 1)).await.unwrap_err();
+        assert!(error.contains("another command"), "{error}");
+        assert_eq!(node.rights(), before);
+
+        root.send(&current.if_unchanged(closed_key("blue"), closed_at)).await.unwrap();
+        assert_ne!(node.rights(), before);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_oldest_revision_holds_for_each_user_who_reads_keys_of_the_tenant() {
     let members = with_users(Members::start_single().await).await;
     let node = members.node(0);
@@ -253,26 +319,36 @@ async fn the_oldest_revision_holds_for_each_user_who_reads_keys_of_the_tenant() 
 
     assert_only_blue_is_hidden(node).await;
 
-    node.put(pb::PutRequest { key: removed_key("blue"), ..Default::default() }).await.unwrap();
-    node.change_rights(Change::DeleteTenant("blue".into())).await.unwrap();
+    let root = Client::of(&members, 0).log_in("root").await;
+    root.send(&change_tenant(change_request::Change::Delete("blue".into()))).await.unwrap();
     assert_only_blue_is_hidden(node).await;
 }
 
-/// Reads revision 2 with each range between the keys around `/blue/`.
+fn change_tenant(change: change_request::Change) -> Call {
+    Call::new("Tenants/Change", ChangeRequest { change: Some(change) })
+}
+
 async fn assert_only_blue_is_hidden(node: &Node) {
-    let keys = ["/", "/blu/a", "/blue", "/blue-a/", "/blue/", "/blue/key", "/blue0", "/blue0/", "/green/a"];
     let reader = node.for_user("nobody".into());
+    for (range, has_blue_keys) in ranges_around_blue() {
+        let read = reader.range(&pb::RangeRequest { revision: 2, ..range.clone() }).await;
+        let is_hidden = matches!(read, Err(NodeError::Storage(Error::Compacted { .. })));
+        assert_eq!(is_hidden, has_blue_keys, "{range:?}");
+    }
+}
+
+/// Each range between the keys around `/blue/`, and whether it has keys below that prefix.
+fn ranges_around_blue() -> Vec<(pb::RangeRequest, bool)> {
+    let keys = ["/", "/blu/a", "/blue", "/blue-a/", "/blue/", "/blue/key", "/blue0", "/blue0/", "/green/a"];
+    let mut ranges = Vec::new();
     for (position, key) in keys.into_iter().enumerate() {
         for end in ["", "\0"].iter().chain(&keys[position + 1..]) {
-            let range = pb::RangeRequest { revision: 2, range_end: (*end).into(), ..get(key) };
+            let range = pb::RangeRequest { range_end: (*end).into(), ..get(key) };
             let span = Span::of(&range.key, &range.range_end);
-            let has_blue_keys = span.contains(b"/blue/") || span.contains(b"/blue/key");
-
-            let is_hidden =
-                matches!(reader.range(&range).await, Err(NodeError::Storage(Error::Compacted { .. })));
-            assert_eq!(is_hidden, has_blue_keys, "{range:?}");
+            ranges.push((range, span.contains(b"/blue/") || span.contains(b"/blue/key")));
         }
     }
+    ranges
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
