@@ -124,6 +124,32 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
 
     spare_the_next_owner(&shell, "remove blue").await;
     spare_the_next_owner(&shell, "restore blue --to-revision 100 --from-earlier-tenant").await;
+    overtake_a_removal(&shell).await;
+    overtake_a_change_of_the_limit(&shell).await;
+}
+
+/// The tenant is restored while its removal waits at the question.
+async fn overtake_a_removal(shell: &Shell) {
+    let put = crate::support::json_output(shell.run("pintle ctl put /blue/restored 1 -w json").await);
+    let restore = format!("pintle ctl tenant restore blue --to-revision {} --yes", put["header"]["revision"]);
+    shell.until(&restore).await;
+
+    let script = format!(
+        "rm -f asked
+        {{ until grep -qs 'to go on' asked; do sleep 0.1; done; {restore} >&2; echo blue; }} |
+            pintle ctl tenant remove blue 2>asked || {{ cat asked >&2; false; }}"
+    );
+    shell.run(&script).await.assert_failure("has taken over");
+    assert_eq!(shell.ok("pintle ctl get /blue/restored --print-value-only").await, "1\n");
+}
+
+/// The tenant is removed while `tenant add` waits for the key of the CA, which it reads after its checks.
+async fn overtake_a_change_of_the_limit(shell: &Shell) {
+    let script = "mkfifo slow.key
+        { pintle ctl tenant remove blue --yes >&2; cat ca.key; } > slow.key &
+        pintle ctl tenant add blue --limit 1MB --issuer-key slow.key";
+    shell.run(script).await.assert_failure("has taken over");
+    assert!(!shell.ok("pintle ctl tenant list").await.contains("blue"));
 }
 
 /// The events of the last deletions have the previous values, so the revision before the record must be hidden, too.

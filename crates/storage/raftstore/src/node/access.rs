@@ -82,6 +82,12 @@ impl Node {
         self.check_open(|closed| names_key_in(txn, closed))
     }
 
+    /// Denies the use of a lease that has keys of a closed tenant.
+    pub(super) fn check_lease_open(&self, id: i64) -> Result<()> {
+        let Some(lease) = self.store().lease(id) else { return Ok(()) };
+        self.check_open(|closed| lease.attached().iter().any(|key| closed.contains(key)))
+    }
+
     /// Denies a client without the role `root` if its call `uses` the keys of a closed tenant.
     fn check_open(&self, uses: impl Fn(&Span) -> bool) -> Result<()> {
         if self.account.is_none() {
@@ -174,6 +180,7 @@ impl Node {
                     self.check_size(txn)?;
                 }
                 Command::LeaseGrant(grant) => self.check_lease_count(grant.ttl)?,
+                Command::LeaseRevoke(revoke) => self.check_lease_open(revoke.id)?,
                 _ => {}
             }
             account.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed);

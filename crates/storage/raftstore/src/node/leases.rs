@@ -139,6 +139,7 @@ impl Node {
     pub fn lease_keys(&self, id: i64) -> Result<Vec<bytes::Bytes>> {
         let Some(lease) = self.inner.store.lease(id) else { return Ok(Vec::new()) };
         self.check(|state, user| state.check(user, |held| held.may_read_lease(&lease)))?;
+        self.check_lease_open(id)?;
         Ok(lease.attached())
     }
 

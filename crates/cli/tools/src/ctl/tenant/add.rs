@@ -1,7 +1,10 @@
 //! `tenant add`. All checks come before the first change.
 
-use super::fence::Fence;
-use super::{Access, access, change, find, get, grant_access, page, read_rights, status, value_of};
+use super::fence::LastCommand;
+use super::{
+    Access, access, change, find, get, grant_access, page, read_rights, require_guarding_member, status,
+    value_of,
+};
 use crate::ctl::args::ConnectionArgs;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
 use crate::ctl::print::{bytes, outln};
@@ -11,8 +14,10 @@ use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::{self, Authority, CertificateSpec};
 use pintle_command::terminal::printable;
 use pintle_meta::quantity::Quantity;
+use pintle_raftstore::node::NodeError;
 use pintle_raftstore::node::tenants::closed_key;
 use pintle_raftstore::state_machine::auth::{ROOT, Rights};
+use pintle_storage::Txn;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::Tenant;
 use pintle_wire::pintle::tenants::change_request::Change;
@@ -57,6 +62,7 @@ fn size(text: &str) -> Result<u64, &'static str> {
 pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArgs) -> Result<(), Failure> {
     let name = &args.name;
     let mut connection = cluster.connect_any().await?;
+    let last_command = LastCommand::read(&mut connection, name).await?;
     let rights = read_rights(&mut connection).await?;
     check_state(&mut connection, &rights, name).await?;
     check_rights(&rights, name)?;
@@ -87,9 +93,8 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     let mut tenant =
         find(&rights, name).cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
     tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
-    let fence = Fence::while_open(name);
+    let fence = last_command.take_over(&mut connection, Txn::new()).await?;
     change(&mut connection, &fence, Change::Put(tenant)).await?;
-    // A change of the limit must not bring back the user that a removal has deleted in the meantime.
     if access(&rights, name) != Access::Prefix {
         grant_access(&mut connection, &fence, name).await?;
         if !has_access && find(&rights, name).is_ok() {
@@ -150,11 +155,8 @@ async fn check_state(connection: &mut Connection, rights: &Rights, name: &str) -
             &format!("wait for that; if it was interrupted, repeat `pintle ctl {}`", printable(&command)),
         ));
     }
-    if rights.user(name).is_none() && !get(connection).await?.guards_tenants {
-        return Err(Failure::with_help(
-            "this member is of an earlier release, and would not hide an earlier tenant with this name",
-            "name an upgraded member in --endpoints, or use the `pintle ctl` of that release",
-        ));
+    if rights.user(name).is_none() {
+        require_guarding_member(connection).await?;
     }
     Ok(())
 }
@@ -202,7 +204,7 @@ fn check_rights(rights: &Rights, name: &str) -> Result<(), Failure> {
              `pintle ctl role grant-permission {name} readwrite /{name}/ --prefix`"
         )));
     }
-    Ok(())
+    rights.check_tenant_name(name).map_err(|error| failed(NodeError::Auth(error)))
 }
 
 /// The tenant's certificate must not pass for that of a member or of the administrator.

@@ -3,15 +3,14 @@
 //! A later command takes it over, because the earlier one may have been interrupted. The earlier one then fails at its
 //! [`Fence`], so it changes nothing more, and can't open the tenant.
 
-use super::fence::Fence;
+use super::fence::{Fence, LastCommand};
 use super::owner::Owner;
-use super::{change, find, read_rights};
+use super::{change, find, read_rights, value_of};
 use crate::ctl::cluster::Connection;
 use bytes::Bytes;
 use pintle_command::failure::Failure;
 use pintle_raftstore::node::tenants::closed_key;
-use pintle_storage::{Op, Revision, Txn};
-use pintle_wire::etcdserverpb::PutRequest;
+use pintle_storage::{Op, Txn};
 use pintle_wire::pintle::tenants::change_request::Change;
 
 pub(super) struct Closed {
@@ -23,10 +22,11 @@ impl Closed {
     /// `command` is the command line that completes the work after an interruption.
     ///
     /// # Errors
-    /// If the name no longer belongs to `owner`. The tenant then stays as it was.
+    /// If another command has begun after `last_command`, or the name no longer belongs to `owner`. The tenant then stays as it was.
     pub(super) async fn close(
         connection: &mut Connection,
         name: &str,
+        last_command: LastCommand,
         owner: Owner,
         command: String,
     ) -> Result<Closed, Failure> {
@@ -41,16 +41,14 @@ impl Closed {
         }
 
         let key = closed_key(name);
-        let request =
-            PutRequest { key: key.clone(), value: command.into(), prev_kv: true, ..PutRequest::default() };
-        let response = connection.call(async |member| member.kv.put(request).await).await?;
-        let revision = Revision::new(response.header.unwrap_or_default().revision.cast_unsigned());
-        let fence = Fence::while_closed_at(name, revision);
+        let interrupted_command = value_of(connection, key.clone()).await?;
+        let fence =
+            last_command.take_over(connection, Txn::new().then(Op::put(key.clone(), command))).await?;
 
-        // No transaction can compare the owner, so it may have changed just before the put.
+        // Kamaji and the ctl of 0.3 don't write the command key, and may have changed the owner just before the put.
         if Owner::of(connection, name).await? != owner {
-            let undo = match response.prev_kv {
-                Some(earlier_command) => Op::put(key, earlier_command.value),
+            let undo = match interrupted_command {
+                Some(command) => Op::put(key, command),
                 None => Op::delete(key),
             };
             fence.write(connection, Txn::new().then(undo)).await?;

@@ -25,6 +25,7 @@ use pintle_wire::authpb::Permission;
 use pintle_wire::authpb::UserAddOptions;
 use pintle_wire::authpb::permission::Type;
 use pintle_wire::etcdserverpb as pb;
+use pintle_wire::mvccpb::KeyValue;
 use pintle_wire::pintle::tenants::change_request::Change;
 use pintle_wire::pintle::tenants::{ChangeRequest, GetRequest, GetResponse, Tenant};
 
@@ -165,9 +166,23 @@ async fn read_rights(connection: &mut Connection) -> Result<Rights, Failure> {
 }
 
 async fn value_of(connection: &mut Connection, key: Bytes) -> Result<Option<Bytes>, Failure> {
+    Ok(read_key(connection, key).await?.map(|found| found.value))
+}
+
+async fn read_key(connection: &mut Connection, key: Bytes) -> Result<Option<KeyValue>, Failure> {
     let request = pb::RangeRequest { key, ..Default::default() };
-    let mut response = connection.call(async |member| member.kv.range(request).await).await?;
-    Ok(response.kvs.pop().map(|found| found.value))
+    Ok(connection.call(async |member| member.kv.range(request).await).await?.kvs.pop())
+}
+
+/// A member of 0.3 would not deny the keys of a closed tenant, nor hide those of a former one.
+async fn require_guarding_member(connection: &mut Connection) -> Result<(), Failure> {
+    if get(connection).await?.guards_tenants {
+        return Ok(());
+    }
+    Err(Failure::with_help(
+        "this member is of an earlier release, and would not guard the tenant's keys",
+        "name an upgraded member in --endpoints; if there is none, use the `pintle ctl` of that release",
+    ))
 }
 
 async fn status(connection: &mut Connection) -> Result<pb::StatusResponse, Failure> {

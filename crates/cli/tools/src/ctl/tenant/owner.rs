@@ -16,7 +16,7 @@ pub(super) struct Owner {
 }
 
 impl Owner {
-    /// A command reads this before everything else on which it bases its plan.
+    /// A command reads this before the keys and the rights on which it bases its plan.
     pub(super) async fn of(connection: &mut Connection, name: &str) -> Result<Owner, Failure> {
         let tenant = match read_rights(connection).await?.tenant(name.as_bytes()) {
             Some(tenant) => Some(tenant.clone()),

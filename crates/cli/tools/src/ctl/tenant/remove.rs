@@ -1,9 +1,9 @@
 //! `tenant remove`.
 
 use super::closed::Closed;
-use super::fence::Fence;
+use super::fence::{Fence, LastCommand};
 use super::owner::Owner;
-use super::{PROGRESS, change, find, page, read_rights, value_of};
+use super::{PROGRESS, change, find, page, read_rights, require_guarding_member, value_of};
 use crate::ctl::auth::call;
 use crate::ctl::cluster::{Cluster, Connection};
 use crate::ctl::print::outln;
@@ -18,6 +18,8 @@ use pintle_wire::pintle::tenants::change_request::Change;
 
 pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
+    require_guarding_member(&mut connection).await?;
+    let last_command = LastCommand::read(&mut connection, name).await?;
     let owner = Owner::of(&mut connection, name).await?;
     if value_of(&mut connection, closed_key(name)).await?.is_none() {
         find(&read_rights(&mut connection).await?, name)?;
@@ -29,7 +31,8 @@ pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Re
 
     // The token of a login may have expired during the question.
     let mut connection = cluster.connect_any().await?;
-    let closed = Closed::close(&mut connection, name, owner, format!("tenant remove {name}")).await?;
+    let command = format!("tenant remove {name}");
+    let closed = Closed::close(&mut connection, name, last_command, owner, command).await?;
     let fence = &closed.fence;
     let rights = read_rights(&mut connection).await?;
     if rights.user(name).is_some() {

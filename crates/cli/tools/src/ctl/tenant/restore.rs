@@ -3,11 +3,11 @@
 //! The tenant has no access meanwhile, and can't read those revisions later. So it never sees a mix of two states.
 
 use super::closed::Closed;
-use super::fence::Fence;
+use super::fence::{Fence, LastCommand};
 use super::owner::{Owner, removed_tenant};
 use super::{
     Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, page, prefix_permission, read_rights,
-    status,
+    require_guarding_member, status,
 };
 use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::auth::call;
@@ -67,6 +67,8 @@ pub(in crate::ctl) struct RestoreArgs {
 pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Failure> {
     let name = &args.name;
     let mut connection = cluster.connect_any().await?;
+    require_guarding_member(&mut connection).await?;
+    let last_command = LastCommand::read(&mut connection, name).await?;
     let owner = Owner::of(&mut connection, name).await?;
     let rights = read_rights(&mut connection).await?;
     let tenant = restorable(&mut connection, &rights, args).await?;
@@ -102,8 +104,8 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
 
     // The token of the first login may have expired by now.
     let mut connection = cluster.connect_any().await?;
-    let closed =
-        Closed::close(&mut connection, name, owner, format!("tenant restore {name} {flags}")).await?;
+    let command = format!("tenant restore {name} {flags}");
+    let closed = Closed::close(&mut connection, name, last_command, owner, command).await?;
     replace(connection, closed, tenant, archived, &moment)
         .await
         .map_err(|error| Failure::with_help(error, &help))

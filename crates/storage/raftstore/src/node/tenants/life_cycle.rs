@@ -32,6 +32,11 @@ pub fn closed_key(tenant: &str) -> Bytes {
     format!("{CLOSED_PREFIX}{tenant}").into()
 }
 
+/// Each `pintle ctl tenant` command writes this key before it changes the tenant. The key is never deleted.
+pub fn command_key(tenant: &str) -> Bytes {
+    format!("{STATE_PREFIX}command/{tenant}").into()
+}
+
 /// The gRPC metadata in which a change of users, roles or tenants can carry an encoded `Compare`. The member makes the change
 /// only if that holds. So a command that was suspended for a while does not undo the work of a later one.
 pub const CONDITION_METADATA: &str = "pintle-condition-bin";

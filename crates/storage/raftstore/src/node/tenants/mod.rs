@@ -9,7 +9,7 @@ mod limit;
 mod reads;
 mod writes;
 
-pub use life_cycle::{CONDITION_METADATA, closed_key, removed_key};
+pub use life_cycle::{CONDITION_METADATA, closed_key, command_key, removed_key};
 pub(super) use life_cycle::{STATE_PREFIX, UnknownClients};
 pub use limit::Limit;
 pub(super) use writes::WriteAccount;

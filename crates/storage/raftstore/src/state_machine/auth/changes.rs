@@ -24,6 +24,17 @@ impl Rights {
         Ok(changed)
     }
 
+    /// Checks that a tenant has this name, or could get it.
+    ///
+    /// # Errors
+    /// If the name is invalid, or too similar to that of another tenant.
+    pub fn check_tenant_name(&self, name: &str) -> Result<(), AuthError> {
+        if self.tenant(name.as_bytes()).is_some() {
+            return Ok(());
+        }
+        tenants::check_name(name, &self.state.tenants)
+    }
+
     fn raises_revision(&self, change: &Change) -> bool {
         match change {
             Change::Enabled(is_enabled) => self.is_enabled() && !is_enabled,

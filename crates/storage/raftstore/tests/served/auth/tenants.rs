@@ -251,6 +251,17 @@ async fn other_users_are_denied_exactly_the_keys_of_a_closed_tenant() {
     node.put(pb::PutRequest { key: closed_key("blue"), ..Default::default() }).await.unwrap();
 
     let client = Client::of(&members, 0).log_in("nobody").await;
+    for (id, key, expected) in [(1, "/blue/leased", Some(DENIED)), (2, "/green/leased", None)] {
+        node.lease_grant(100, id).await.unwrap();
+        node.put(pb::PutRequest { lease: id, ..put(key, "1") }).await.unwrap();
+        for call in [
+            Call::new("Lease/LeaseTimeToLive", pb::LeaseTimeToLiveRequest { id, keys: true }),
+            Call::new("Lease/LeaseRevoke", pb::LeaseRevokeRequest { id }),
+        ] {
+            assert_eq!(client.send(&call).await.err().as_deref(), expected, "{}", call.description);
+        }
+    }
+
     for (range, has_blue_keys) in ranges_around_blue() {
         let pb::RangeRequest { key, range_end, .. } = range.clone();
         let deletion =
