@@ -96,6 +96,10 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
         .until("for name in green blue; do $name get --raw /readyz; $name get namespace default; done")
         .await;
     assert_eq!(shell.ok(&create).await.matches("500 MB   prefix").count(), 2);
+    let last_command = "pintle ctl get pintle/tenants/command/blue -w fields | grep ModRevision";
+    let before = shell.ok(last_command).await;
+    shell.ok(&add).await;
+    assert_eq!(shell.ok(last_command).await, before, "a command without changes must not stop others");
     let as_blue = "pintle ctl --cert tenant-blue.crt --key tenant-blue.key";
     shell.run(&format!("{as_blue} get /green/ --prefix")).await.assert_failure("permission denied");
 
@@ -126,6 +130,34 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     spare_the_next_owner(&shell, "restore blue --to-revision 100 --from-earlier-tenant").await;
     overtake_a_removal(&shell).await;
     overtake_a_change_of_the_limit(&shell).await;
+
+    let with_peer_ca = shell.run("pintle ctl tenant add green --issuer peer-ca.crt --cert-dir other").await;
+    assert!(with_peer_ca.stderr.contains("CA for peers"), "{with_peer_ca:#?}");
+}
+
+#[tokio::test]
+async fn a_restore_that_only_deletes_works_in_a_full_storage() {
+    if Command::new("openssl").arg("version").output().is_err() {
+        return pintle_tests::skip("install openssl");
+    }
+    let [certificates, storage] = code_blocks(PAGE, "1. Start the storage");
+    let [definitions, enable, archiver] = code_blocks(PAGE, "2. Enable authentication");
+    let shell = Shell { directory: Directory::new(), ports: free_ports(2).unwrap(), definitions };
+    shell.ok(&certificates).await;
+    let _storage = shell
+        .start(&format!("{storage} --disk-reserve-bytes=0 --quota-backend-bytes=2000000"), "storage.log");
+    shell.until("pintle ctl member list | grep 127.0.0.1:2379").await;
+    shell.ok(&format!("{enable}\npintle ctl tenant add blue")).await;
+    let _archiver = shell.start(&format!("{archiver} --interval=200ms --dial-timeout=60s"), "archiver.log");
+
+    let put = crate::support::json_output(shell.run("pintle ctl put /blue/kept 1 -w json").await);
+    let restore = format!("pintle ctl tenant restore blue --to-revision {} --yes", put["header"]["revision"]);
+    shell.until(&restore).await;
+    let flood = "for i in $(seq 100); do pintle ctl put /blue/$i $(openssl rand -hex 50000); done";
+    shell.run(flood).await.assert_failure("database space exceeded");
+
+    shell.ok(&restore).await;
+    assert_eq!(shell.ok("pintle ctl get /blue/ --prefix --keys-only").await.trim(), "/blue/kept");
 }
 
 /// The tenant is restored while its removal waits at the question.

@@ -2,8 +2,7 @@
 
 use super::Service;
 use super::interceptor::{Needs, wants_leader};
-use crate::node::tenants::CONDITION_METADATA;
-use crate::node::{Node, NodeError};
+use crate::node::NodeError;
 use crate::state_machine::auth::{AuthError, ROOT, Rights};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,7 +13,6 @@ use pintle_wire::etcdserverpb::{self as pb, ResponseHeader};
 use pintle_wire::pintle::command::auth_change::Change;
 use pintle_wire::pintle::tenants::tenants_server::Tenants;
 use pintle_wire::pintle::tenants::{ChangeRequest, ChangeResponse, GetRequest, GetResponse, change_request};
-use prost::Message;
 use std::sync::Arc;
 use tonic::{Request, Response, Status, async_trait};
 
@@ -61,7 +59,7 @@ impl Auth for Service {
     }
 
     async fn user_add(&self, request: Request<pb::AuthUserAddRequest>) -> Reply<pb::AuthUserAddResponse> {
-        let (node, request) = self.admit_change(request).await?;
+        let (node, request) = self.admit_change(request, Needs::Root).await?;
         let options = request.options.unwrap_or_default();
         let mut user = User { name: request.name, options: Some(options), ..User::default() };
         if !options.no_password {
@@ -97,7 +95,7 @@ impl Auth for Service {
         &self,
         request: Request<pb::AuthUserChangePasswordRequest>,
     ) -> Reply<pb::AuthUserChangePasswordResponse> {
-        let (node, request) = self.admit_change(request).await?;
+        let (node, request) = self.admit_change(request, Needs::Root).await?;
         let password = if request.password.is_empty() {
             let hash = STANDARD.decode(request.hashed_password);
             hash.map_err(|_| NodeError::Auth(AuthError::NoPasswordUser))?.into()
@@ -191,7 +189,7 @@ impl Tenants for Service {
     }
 
     async fn change(&self, request: Request<ChangeRequest>) -> Reply<ChangeResponse> {
-        let (node, request) = self.admit_change(request).await?;
+        let (node, request) = self.admit_change(request, Needs::Root).await?;
         match request.change.ok_or_else(|| Status::invalid_argument("the change is missing"))? {
             change_request::Change::Put(tenant) if self.options.peer_names.contains(&tenant.name) => {
                 return Err(Status::invalid_argument(
@@ -206,31 +204,13 @@ impl Tenants for Service {
 }
 
 impl Service {
-    /// Admits a client with the role `root`, if the [condition](CONDITION_METADATA) of its request holds or there is none.
-    async fn admit_change<T>(&self, request: Request<T>) -> Result<(Node, T), Status> {
-        let condition = request.metadata().get_bin(CONDITION_METADATA).cloned();
-        let (node, request) = self.admit(request, Needs::Root).await?;
-        let Some(condition) = condition else { return Ok((node, request)) };
-
-        let compare = condition.to_bytes().ok().and_then(|encoded| pb::Compare::decode(encoded).ok());
-        let compare =
-            compare.ok_or_else(|| Status::invalid_argument("the condition is no encoded Compare"))?;
-        let txn = pb::TxnRequest { compare: vec![compare], ..pb::TxnRequest::default() };
-        if !node.txn(txn).await?.succeeded {
-            return Err(Status::failed_precondition(
-                "pintle: another command has taken over this tenant; wait for it, and then check `pintle ctl tenant list`",
-            ));
-        }
-        Ok((node, request))
-    }
-
     /// Makes the change that a request asks for. Returns the header of the response.
     async fn apply<T>(
         &self,
         request: Request<T>,
         to_change: fn(T) -> Change,
     ) -> Result<Option<ResponseHeader>, Status> {
-        let (node, request) = self.admit_change(request).await?;
+        let (node, request) = self.admit_change(request, Needs::Root).await?;
         node.change_rights(to_change(request)).await?;
         Ok(self.header())
     }

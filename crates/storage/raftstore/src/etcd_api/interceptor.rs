@@ -6,7 +6,10 @@
 
 use super::Service;
 use crate::call_memory::ConnectionInfo;
+use crate::node::tenants::CONDITION_METADATA;
 use crate::node::{Node, NodeError};
+use pintle_wire::etcdserverpb::{Compare, TxnRequest};
+use prost::Message;
 use std::sync::Arc;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Request, Status};
@@ -41,6 +44,28 @@ impl Service {
     pub(super) async fn admit<T>(&self, request: Request<T>, needs: Needs) -> Result<(Node, T), Status> {
         self.check_admission(wants_leader(request.metadata()))?;
         self.admit_to_learner(request, needs).await
+    }
+
+    /// Like [`admit`](Self::admit), for a change that is made only if its [condition](CONDITION_METADATA) holds.
+    pub(super) async fn admit_change<T>(
+        &self,
+        request: Request<T>,
+        needs: Needs,
+    ) -> Result<(Node, T), Status> {
+        let condition = request.metadata().get_bin(CONDITION_METADATA).cloned();
+        let (node, request) = self.admit(request, needs).await?;
+        let Some(condition) = condition else { return Ok((node, request)) };
+
+        let compare = condition.to_bytes().ok().and_then(|encoded| Compare::decode(encoded).ok());
+        let compare =
+            compare.ok_or_else(|| Status::invalid_argument("the condition is no encoded Compare"))?;
+        let txn = TxnRequest { compare: vec![compare], ..TxnRequest::default() };
+        if !Box::pin(node.txn(txn)).await?.succeeded {
+            return Err(Status::failed_precondition(
+                "pintle: another command has taken over this tenant; wait for it, and then check `pintle ctl tenant list`",
+            ));
+        }
+        Ok((node, request))
     }
 
     /// Like [`admit`](Self::admit), for a request that learners serve, too.

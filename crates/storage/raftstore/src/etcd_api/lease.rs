@@ -37,7 +37,7 @@ impl Lease for Service {
         &self,
         request: Request<LeaseRevokeRequest>,
     ) -> Result<Response<LeaseRevokeResponse>, Status> {
-        let (node, request) = self.admit(request, Needs::Identity).await?;
+        let (node, request) = self.admit_change(request, Needs::Identity).await?;
         let revision = node.lease_revoke(request.id).await?;
         Ok(Response::new(LeaseRevokeResponse { header: Some(node.header_at(revision)) }))
     }

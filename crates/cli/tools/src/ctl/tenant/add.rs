@@ -89,17 +89,23 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
         loaded => loaded?,
     };
 
-    // The limit comes first, so the tenant never has access without it.
-    let mut tenant =
-        find(&rights, name).cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
+    let current = rights.tenant(name.as_bytes());
+    let mut tenant = current.cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
     tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
-    let fence = last_command.take_over(&mut connection, Txn::new()).await?;
-    change(&mut connection, &fence, Change::Put(tenant)).await?;
-    if access(&rights, name) != Access::Prefix {
-        grant_access(&mut connection, &fence, name).await?;
-        if !has_access && find(&rights, name).is_ok() {
-            errln!("note: the user {name} had no access to /{name}/, and has it now");
+
+    // A command that changes nothing must not stop another one.
+    let needs_grant = access(&rights, name) != Access::Prefix;
+    if current != Some(&tenant) || needs_grant {
+        let fence = last_command.take_over(&mut connection, Txn::new()).await?;
+        // The limit comes first, so the tenant never has access without it.
+        change(&mut connection, &fence, Change::Put(tenant)).await?;
+        // A change of the limit must not bring back a user that Kamaji has deleted in the meantime.
+        if needs_grant {
+            grant_access(&mut connection, &fence, name).await?;
         }
+    }
+    if current.is_some() && !has_access {
+        errln!("note: the user {name} had no access to /{name}/, and has it now");
     }
     warn_of_weak_isolation(&mut connection, name).await?;
 
@@ -273,6 +279,14 @@ fn authority(flags: &ConnectionArgs, args: &AddArgs) -> Result<Authority, Failur
         errln!(
             "warning: the CA is an intermediate one; make sure that --peer-trusted-ca-file has no CA above it"
         );
+    }
+    if let Some(own) = &flags.cert {
+        let own = std::fs::read(own).map_err(|error| Failure::file(own, &error, "check --cert"))?;
+        if !pki::is_signed_by(&String::from_utf8_lossy(&own), &String::from_utf8_lossy(&pem)) {
+            errln!(
+                "warning: this CA has not signed --cert; if it is the CA for peers, the new certificate gives access to all keys"
+            );
+        }
     }
     Ok(authority)
 }

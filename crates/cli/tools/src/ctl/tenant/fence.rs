@@ -48,7 +48,7 @@ impl Fence {
         self.run(connection, txn).await.map(drop)
     }
 
-    /// A change of a user, a role or a tenant, which the member makes only if the condition holds.
+    /// A change of a user, a role, a tenant or a lease, which the member makes only if the condition holds.
     pub(super) fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         for compare in txn_request(Txn::new().when(self.condition())).compare {

@@ -180,8 +180,8 @@ async fn require_guarding_member(connection: &mut Connection) -> Result<(), Fail
         return Ok(());
     }
     Err(Failure::with_help(
-        "this member is of an earlier release, and would not guard the tenant's keys",
-        "name an upgraded member in --endpoints; if there is none, use the `pintle ctl` of that release",
+        format!("{} is of an earlier release, and would not guard the tenant's keys", connection.endpoint),
+        "name only upgraded members in --endpoints; if there is none, use the `pintle ctl` of that release",
     ))
 }
 

@@ -79,8 +79,6 @@ async fn revoke_leases(connection: &mut Connection, fence: &Fence, name: &str) -
         .await?
         .leases;
     leases.retain(|lease| lease_ids(name).contains(&lease.id));
-    // After a takeover, the list could have the leases of the next tenant.
-    fence.write(connection, Txn::new()).await?;
 
     let bar = progress_bar(PROGRESS, "revoking", leases.len() as u64);
     for pb::LeaseStatus { id } in leases {
@@ -88,7 +86,7 @@ async fn revoke_leases(connection: &mut Connection, fence: &Fence, name: &str) -
         let lease = connection.call(async |member| member.lease.lease_time_to_live(request).await).await?;
         let revoke = async |member: &mut Connection| match member
             .lease
-            .lease_revoke(pb::LeaseRevokeRequest { id })
+            .lease_revoke(fence.request(pb::LeaseRevokeRequest { id }))
             .await
         {
             // It has expired in the meantime.

@@ -157,7 +157,10 @@ async fn check_space(
     tenant: &Tenant,
     archived: &Records,
 ) -> Result<(), Failure> {
-    let size_of = |records: &Records| records.values().map(|record| record.size() as u64).sum::<u64>();
+    // A full storage still accepts deletions.
+    let size_of = |records: &Records| -> u64 {
+        records.values().filter(|record| !record.is_deletion()).map(|record| record.size() as u64).sum()
+    };
     let size = size_of(archived);
     if (1..size).contains(&tenant.limit_bytes) {
         errln!(
@@ -177,7 +180,8 @@ async fn check_space(
     }
     Err(Failure::with_help(
         format!("the restore would write {}, but the storage has only {} free", bytes(written), bytes(free)),
-        "wait for the next compaction, delete other data, or raise --quota-backend-bytes",
+        "wait for the next compaction, or raise --quota-backend-bytes; if this tenant has filled the storage, first run \
+         `pintle ctl tenant remove`, and restore it after a compaction",
     ))
 }
 

@@ -37,8 +37,8 @@ pub fn command_key(tenant: &str) -> Bytes {
     format!("{STATE_PREFIX}command/{tenant}").into()
 }
 
-/// The gRPC metadata in which a change of users, roles or tenants can carry an encoded `Compare`. The member makes the change
-/// only if that holds. So a command that was suspended for a while does not undo the work of a later one.
+/// The gRPC metadata in which a change of users, roles or tenants, or the revocation of a lease, can carry an encoded
+/// `Compare`. The member makes the change only if that holds. So a command that was suspended for a while does not undo the work of a later one.
 pub const CONDITION_METADATA: &str = "pintle-condition-bin";
 
 /// This key has the encoded [`Tenant`] after its removal, until its name is used again.

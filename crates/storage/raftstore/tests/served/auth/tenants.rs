@@ -314,6 +314,11 @@ async fn a_change_of_rights_is_made_only_while_its_condition_holds() {
         root.send(&current.if_unchanged(closed_key("blue"), closed_at)).await.unwrap();
         assert_ne!(node.rights(), before);
     }
+
+    node.lease_grant(100, 1).await.unwrap();
+    let revoke = || Call::new("Lease/LeaseRevoke", pb::LeaseRevokeRequest { id: 1 });
+    root.send(&revoke().if_unchanged(closed_key("blue"), closed_at - 1)).await.unwrap_err();
+    root.send(&revoke().if_unchanged(closed_key("blue"), closed_at)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
