@@ -136,7 +136,7 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
 }
 
 #[tokio::test]
-async fn a_restore_that_only_deletes_works_in_a_full_storage() {
+async fn a_full_storage_admits_only_a_restore_that_deletes() {
     if Command::new("openssl").arg("version").output().is_err() {
         return pintle_tests::skip("install openssl");
     }
@@ -150,11 +150,20 @@ async fn a_restore_that_only_deletes_works_in_a_full_storage() {
     shell.ok(&format!("{enable}\npintle ctl tenant add blue")).await;
     let _archiver = shell.start(&format!("{archiver} --interval=200ms --dial-timeout=60s"), "archiver.log");
 
-    let put = crate::support::json_output(shell.run("pintle ctl put /blue/kept 1 -w json").await);
-    let restore = format!("pintle ctl tenant restore blue --to-revision {} --yes", put["header"]["revision"]);
+    let restore_of = async |value: &str| {
+        let put = crate::support::json_output(
+            shell.run(&format!("pintle ctl put /blue/kept {value} -w json")).await,
+        );
+        format!("pintle ctl tenant restore blue --to-revision {} --yes", put["header"]["revision"])
+    };
+    let writing_restore = restore_of("earlier").await;
+    let restore = restore_of("later").await;
     shell.until(&restore).await;
     let flood = "for i in $(seq 100); do pintle ctl put /blue/$i $(openssl rand -hex 50000); done";
     shell.run(flood).await.assert_failure("database space exceeded");
+
+    shell.run(&writing_restore).await.assert_failure("the restore would write");
+    assert!(shell.ok("pintle ctl tenant list").await.contains("prefix"));
 
     shell.ok(&restore).await;
     assert_eq!(shell.ok("pintle ctl get /blue/ --prefix --keys-only").await.trim(), "/blue/kept");

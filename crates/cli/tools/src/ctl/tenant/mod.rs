@@ -10,6 +10,7 @@ mod fence;
 mod owner;
 mod remove;
 mod restore;
+mod space;
 
 use super::args::ConnectionArgs;
 use super::auth::{call, permission};

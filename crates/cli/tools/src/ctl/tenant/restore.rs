@@ -5,9 +5,10 @@
 use super::closed::Closed;
 use super::fence::{Fence, LastCommand};
 use super::owner::{Owner, removed_tenant};
+use super::space::free_bytes;
 use super::{
     Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, page, prefix_permission, read_rights,
-    require_guarding_member, status,
+    require_guarding_member,
 };
 use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::auth::call;
@@ -89,7 +90,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
         ));
     }
     let archived = read(&reader, &moment, name).await?;
-    check_space(&mut connection, &tenant, &archived).await?;
+    check_space(cluster, &mut connection, &tenant, &archived, &moment).await?;
     name_encryption_keys(&archived);
 
     let (count, old_count, flags) = (current.count, archived.len(), moment.flags());
@@ -98,14 +99,16 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
          The tenant has no access until that is done. After an interruption, repeat it with {flags}."
     );
     prompt::confirm(&plan, name, args.yes)?;
-    let help = format!(
-        "if `pintle ctl tenant list` keeps showing no access for {name}, repeat the restore with {flags}"
-    );
 
     // The token of the first login may have expired by now.
     let mut connection = cluster.connect_any().await?;
     let command = format!("tenant restore {name} {flags}");
     let closed = Closed::close(&mut connection, name, last_command, owner, command).await?;
+    let help = format!(
+        "if `pintle ctl tenant list` keeps showing no access for {name}, repeat the restore with {flags}; to give it \
+         up instead, restore the state before it with --to-revision {}",
+        closed.last_open_revision
+    );
     replace(connection, closed, tenant, archived, &moment)
         .await
         .map_err(|error| Failure::with_help(error, &help))
@@ -153,9 +156,11 @@ async fn restorable(
 
 /// A restore that fills the storage would stop all tenants.
 async fn check_space(
+    cluster: &Cluster,
     connection: &mut Connection,
     tenant: &Tenant,
     archived: &Records,
+    moment: &Moment,
 ) -> Result<(), Failure> {
     // A full storage still accepts deletions.
     let size_of = |records: &Records| -> u64 {
@@ -169,9 +174,8 @@ async fn check_space(
         );
     }
 
-    let status = status(connection).await?;
-    let free = (status.db_size_quota - status.db_size_in_use).max(0).cast_unsigned();
-    if status.db_size_quota == 0 || size <= free {
+    let free = free_bytes(cluster, connection).await?;
+    if size <= free {
         return Ok(());
     }
     let written = size_of(&differences(connection, &tenant.name, archived.clone()).await?);
@@ -180,8 +184,11 @@ async fn check_space(
     }
     Err(Failure::with_help(
         format!("the restore would write {}, but the storage has only {} free", bytes(written), bytes(free)),
-        "wait for the next compaction, or raise --quota-backend-bytes; if this tenant has filled the storage, first run \
-         `pintle ctl tenant remove`, and restore it after a compaction",
+        &format!(
+            "wait for the next compaction, or give the members more space; if this tenant has filled the storage, run \
+             `pintle ctl tenant remove`, wait for a compaction, and restore it with {}",
+            moment.flags()
+        ),
     ))
 }
 
