@@ -165,6 +165,13 @@ async fn a_full_storage_admits_only_a_restore_that_deletes() {
     shell.run(&writing_restore).await.assert_failure("the restore would write");
     assert!(shell.ok("pintle ctl tenant list").await.contains("prefix"));
 
+    // This is what an interrupted restore leaves.
+    shell.ok("pintle ctl put pintle/tenants/closed/blue x; pintle ctl role revoke-permission blue /blue/ --prefix").await;
+    let [give_up] = code_blocks(PAGE, "Give up a restore");
+    shell
+        .ok(&format!("{give_up}\npintle ctl --cert tenant-blue.crt --key tenant-blue.key get /blue/kept"))
+        .await;
+
     shell.ok(&restore).await;
     assert_eq!(shell.ok("pintle ctl get /blue/ --prefix --keys-only").await.trim(), "/blue/kept");
 }

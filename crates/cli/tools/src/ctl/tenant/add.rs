@@ -2,8 +2,8 @@
 
 use super::fence::LastCommand;
 use super::{
-    Access, access, change, find, get, grant_access, page, read_key, read_rights, require_guarding_member,
-    status,
+    Access, access, change, find, get, grant_access, page, read_rights, require_guarding_member, status,
+    value_of,
 };
 use crate::ctl::args::ConnectionArgs;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
@@ -154,15 +154,14 @@ async fn warn_of_weak_isolation(connection: &mut Connection, name: &str) -> Resu
 }
 
 async fn check_state(connection: &mut Connection, rights: &Rights, name: &str) -> Result<(), Failure> {
-    if let Some(record) = read_key(connection, closed_key(name)).await? {
-        let command = String::from_utf8_lossy(&record.value);
+    if let Some(command) = value_of(connection, closed_key(name)).await? {
+        let command = String::from_utf8_lossy(&command);
         return Err(Failure::with_help(
             format!("{name} is being restored or removed"),
             &format!(
-                "wait for that; if it was interrupted, repeat `pintle ctl {}`, or restore the state before it with \
-                 --to-revision {}",
-                printable(&command),
-                record.create_revision - 1
+                "wait for that; if it was interrupted, repeat `pintle ctl {}`, or see \"Give up a restore\" in \
+                 docs/operations/tenants.md",
+                printable(&command)
             ),
         ));
     }

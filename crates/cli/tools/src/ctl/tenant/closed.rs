@@ -5,10 +5,10 @@
 
 use super::fence::{Fence, LastCommand};
 use super::owner::Owner;
-use super::{change, find, read_key, read_rights, value_of};
+use super::{change, find, read_rights, value_of};
 use crate::ctl::cluster::Connection;
 use bytes::Bytes;
-use pintle_command::failure::{Failure, failed};
+use pintle_command::failure::Failure;
 use pintle_raftstore::node::tenants::closed_key;
 use pintle_storage::{Op, Txn};
 use pintle_wire::pintle::tenants::change_request::Change;
@@ -16,8 +16,6 @@ use pintle_wire::pintle::tenants::change_request::Change;
 pub(super) struct Closed {
     key: Bytes,
     pub(super) fence: Fence,
-    /// The revision before this command, or an interrupted one, closed the tenant.
-    pub(super) last_open_revision: i64,
 }
 
 impl Closed {
@@ -61,9 +59,7 @@ impl Closed {
         if let Ok(tenant) = find(&read_rights(connection).await?, name) {
             change(connection, &fence, Change::Put(tenant.clone())).await?;
         }
-        let record = read_key(connection, key.clone()).await?;
-        let record = record.ok_or_else(|| failed("another command has opened this tenant again"))?;
-        Ok(Closed { key, fence, last_open_revision: record.create_revision - 1 })
+        Ok(Closed { key, fence })
     }
 
     /// Lets the members admit the tenant's user again, if that exists.

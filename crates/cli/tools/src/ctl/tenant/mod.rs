@@ -10,7 +10,6 @@ mod fence;
 mod owner;
 mod remove;
 mod restore;
-mod space;
 
 use super::args::ConnectionArgs;
 use super::auth::{call, permission};

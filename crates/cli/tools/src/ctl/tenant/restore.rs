@@ -5,10 +5,9 @@
 use super::closed::Closed;
 use super::fence::{Fence, LastCommand};
 use super::owner::{Owner, removed_tenant};
-use super::space::free_bytes;
 use super::{
     Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, page, prefix_permission, read_rights,
-    require_guarding_member,
+    require_guarding_member, status,
 };
 use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::auth::call;
@@ -23,13 +22,15 @@ use pintle_command::terminal::{printable, progress_bar};
 use pintle_encryption::KeyName;
 use pintle_raftstore::node::tenants::{closed_key, removed_key};
 use pintle_raftstore::state_machine::auth::Rights;
-use pintle_storage::{LeaseId, Op, Txn};
+use pintle_storage::etcd::messages::txn_request;
+use pintle_storage::{Error, LeaseId, Op, Txn};
 use pintle_wire::authpb::Permission;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::Tenant;
 use pintle_wire::pintle::tenants::change_request::Change;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use tonic::Response;
 
 /// Maximum size of one write, unless it has only one key.
 const STEP_BYTES: usize = 256 << 10;
@@ -90,7 +91,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
         ));
     }
     let archived = read(&reader, &moment, name).await?;
-    check_space(cluster, &mut connection, &tenant, &archived, &moment).await?;
+    check_space(&mut connection, &tenant, &archived, &moment).await?;
     name_encryption_keys(&archived);
 
     let (count, old_count, flags) = (current.count, archived.len(), moment.flags());
@@ -105,9 +106,8 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
     let command = format!("tenant restore {name} {flags}");
     let closed = Closed::close(&mut connection, name, last_command, owner, command).await?;
     let help = format!(
-        "if `pintle ctl tenant list` keeps showing no access for {name}, repeat the restore with {flags}; to give it \
-         up instead, restore the state before it with --to-revision {}",
-        closed.last_open_revision
+        "if `pintle ctl tenant list` keeps showing no access for {name}, repeat the restore with {flags}; if that \
+         can't succeed, see \"Give up a restore\" in docs/operations/tenants.md"
     );
     replace(connection, closed, tenant, archived, &moment)
         .await
@@ -154,9 +154,8 @@ async fn restorable(
     }
 }
 
-/// A restore that fills the storage would stop all tenants.
+/// Refuses a restore that could not write its first key. Whether all keys fit is only an estimate, so that is a warning.
 async fn check_space(
-    cluster: &Cluster,
     connection: &mut Connection,
     tenant: &Tenant,
     archived: &Records,
@@ -174,22 +173,42 @@ async fn check_space(
         );
     }
 
-    let free = free_bytes(cluster, connection).await?;
-    if size <= free {
+    if accepts_puts(connection).await? {
+        let status = status(connection).await?;
+        let free = (status.db_size_quota - status.db_size_in_use).max(0).cast_unsigned();
+        if status.db_size_quota > 0 && size > free {
+            errln!(
+                "warning: the restore writes up to {}, and {} is near its quota; a full storage stops all tenants",
+                bytes(size),
+                connection.endpoint
+            );
+        }
         return Ok(());
     }
+
     let written = size_of(&differences(connection, &tenant.name, archived.clone()).await?);
-    if written <= free {
+    if written == 0 {
         return Ok(());
     }
     Err(Failure::with_help(
-        format!("the restore would write {}, but the storage has only {} free", bytes(written), bytes(free)),
+        format!("the restore would write {}, but the storage is full", bytes(written)),
         &format!(
             "wait for the next compaction, or give the members more space; if this tenant has filled the storage, run \
              `pintle ctl tenant remove`, wait for a compaction, and restore it with {}",
             moment.flags()
         ),
     ))
+}
+
+/// A full storage rejects a transaction with a put in any branch. This one is in the branch that never runs.
+async fn accepts_puts(connection: &mut Connection) -> Result<bool, Failure> {
+    let request = txn_request(Txn::new().otherwise(Op::put("health", "")));
+    let probe = async |member: &mut Connection| match member.kv.txn(request).await {
+        Ok(_) => Ok(Response::new(true)),
+        Err(status) if status.message().starts_with(&Error::NoSpace.to_string()) => Ok(Response::new(false)),
+        Err(status) => Err(status),
+    };
+    connection.call(probe).await
 }
 
 /// A key may have been retired since, and only the tenant's API servers know which ones they have.
