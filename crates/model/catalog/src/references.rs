@@ -2,6 +2,28 @@
 
 use crate::cells::{is_set, non_empty_or};
 use pintle_meta::Value;
+use pintle_schema::FieldMask::{self, At, Whole};
+
+/// The fields of a pod that decide which objects its node may read.
+pub const POD_REFERENCES: FieldMask = At(&[
+    ("metadata", At(&[("name", Whole), ("namespace", Whole), ("annotations", Whole)])),
+    (
+        "spec",
+        At(&[
+            ("volumes", Whole),
+            ("initContainers", CONTAINER_REFERENCES),
+            ("containers", CONTAINER_REFERENCES),
+            ("ephemeralContainers", CONTAINER_REFERENCES),
+            ("serviceAccountName", Whole),
+            ("serviceAccount", Whole),
+            ("nodeName", Whole),
+            ("imagePullSecrets", Whole),
+            ("resourceClaims", Whole),
+        ]),
+    ),
+    ("status", At(&[("resourceClaimStatuses", Whole), ("extendedResourceClaimStatus", Whole)])),
+]);
+const CONTAINER_REFERENCES: FieldMask = At(&[("env", At(&[("valueFrom", Whole)])), ("envFrom", Whole)]);
 
 /// Lists of containers in a pod.
 const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
@@ -34,6 +56,11 @@ const PERSISTENT_VOLUME_SECRETS: [(&[&str], bool); 10] = [
     (&["scaleIO", "secretRef"], true),
     (&["storageos", "secretRef"], false),
 ];
+
+/// The service account of a pod, also if the pod lacks its defaults and has only the deprecated field.
+pub fn pod_service_account(pod: &Value) -> &str {
+    non_empty_or(pod, &["spec", "serviceAccountName"], pod.text_at(&["spec", "serviceAccount"]))
+}
 
 /// Names of all secrets that a pod references, except through claims. A name can occur more than once.
 ///
@@ -99,6 +126,7 @@ mod tests {
     use super::*;
     use crate::fields::definition;
     use pintle_meta::value::parse;
+    use pintle_schema::protobuf;
     use pintle_schema::types::{Struct, Type};
     use pintle_testkit::json_text;
 
@@ -132,19 +160,34 @@ mod tests {
         String::from_utf8(pintle_meta::value::to_json(value)).unwrap()
     }
 
+    /// What the node authorizer reads of a pod after it was stored.
+    fn masked(pod: &Value) -> Value {
+        let schema = definition("io.k8s.api.core.v1.Pod");
+        let message = protobuf::encode(schema, pod).unwrap().to_vec();
+        protobuf::decode_part(schema, &message, &POD_REFERENCES).unwrap()
+    }
+
+    #[test]
+    fn service_account_defaults_to_the_deprecated_field() {
+        for spec in [r#""serviceAccount":"a""#, r#""serviceAccountName":"a","serviceAccount":"b""#] {
+            let pod = parse(json_text!({"spec": {..spec}}).as_bytes()).unwrap();
+            assert_eq!(pod_service_account(&masked(&pod)), "a");
+        }
+    }
+
     #[test]
     fn every_secret_and_config_map_in_schema_of_pod_is_found() {
         let pod = definition("io.k8s.api.core.v1.Pod");
 
         let mut secrets = 0;
         references(pod, false, "secret", &mut |pod| {
-            assert_eq!(pod_secrets(&pod).collect::<Vec<_>>(), ["x"], "{}", text(&pod));
+            assert_eq!(pod_secrets(&masked(&pod)).collect::<Vec<_>>(), ["x"], "{}", text(&pod));
             secrets += 1;
         });
 
         let mut config_maps = 0;
         references(pod, false, "configmap", &mut |pod| {
-            assert_eq!(pod_config_maps(&pod).collect::<Vec<_>>(), ["x"], "{}", text(&pod));
+            assert_eq!(pod_config_maps(&masked(&pod)).collect::<Vec<_>>(), ["x"], "{}", text(&pod));
             config_maps += 1;
         });
 

@@ -6,9 +6,9 @@ use futures_util::FutureExt;
 use parking_lot::RwLock;
 use pintle_catalog::catalog;
 use pintle_meta::{Status, Str, Value};
-use pintle_schema::protobuf::numbers;
+use pintle_schema::protobuf::{Envelope, decode_part, numbers};
 use pintle_schema::resource::{Scope, Storage, Version};
-use pintle_schema::{Resource, form};
+use pintle_schema::{FieldMask, Resource, form};
 use pintle_storage::Revision;
 use pintle_watchcache::{
     CachedView, Caches, ClockMap, Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot,
@@ -160,6 +160,23 @@ impl CachedResource {
     /// As for [`object`](Self::object).
     pub fn decode(&self, entry: &Entry) -> Result<Value, Status> {
         decode_built_in(&self.resource, entry)
+    }
+
+    /// Decodes at least the fields of `mask`. They may lack their defaults.
+    ///
+    /// # Errors
+    /// As for [`object`](Self::object).
+    pub fn decode_part(&self, entry: &Entry, mask: &FieldMask) -> Result<Value, Status> {
+        if let Some(storage) = &self.resource.storage
+            && let Ok(bytes) = entry.value()
+            && let Some(message) = Envelope::message(bytes)
+            && form::begins_with_storage_kind(storage, bytes)
+            && let Ok(part) = decode_part(&storage.schema, message, mask)
+        {
+            return Ok(part);
+        }
+        // The object is stored in another form, or this reports why it is invalid.
+        self.decode(entry)
     }
 
     fn namespace<'a>(&self, namespace: &'a str) -> Option<&'a str> {

@@ -1,7 +1,9 @@
 //! Objects of a node in the watch cache, and the objects that a pod gives its node access to.
 
 use futures_util::future::join_all;
-use pintle_catalog::references::{persistent_volume_secrets, pod_config_maps, pod_secrets};
+use pintle_catalog::references::{
+    POD_REFERENCES, persistent_volume_secrets, pod_config_maps, pod_secrets, pod_service_account,
+};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::{CachedResource, EntryMemo, cache_status, indexed_field};
 use pintle_watchcache::{Entry, Freshness, IndexedField, ListRequest, Snapshot, WatchCache};
@@ -164,7 +166,7 @@ impl NodeObjects {
             return Ok(references);
         }
 
-        let references = Arc::new(PodReferences::of(&self.pods.decode(pod)?));
+        let references = Arc::new(PodReferences::of(&self.pods.decode_part(pod, &POD_REFERENCES)?));
         if let Some(id) = pod.id() {
             self.references.keep(id, references.size(), Arc::clone(&references));
         }
@@ -241,7 +243,8 @@ struct PodReferences {
 }
 
 impl PodReferences {
-    /// References of a pod. Mirror pods have none, because a kubelet creates them as it likes.
+    /// References of a pod. Mirror pods have none, because a kubelet creates them as it likes. It may read
+    /// only the fields of [`POD_REFERENCES`].
     ///
     /// Upstream: node.Graph.AddPod
     fn of(pod: &Value) -> PodReferences {
@@ -281,7 +284,7 @@ fn referenced_objects(pod: &Value) -> Vec<(ObjectKind, Str)> {
         }
     };
 
-    add(ObjectKind::ServiceAccount, pod.text_at(&["spec", "serviceAccountName"]));
+    add(ObjectKind::ServiceAccount, pod_service_account(pod));
     for name in pod_secrets(pod) {
         add(ObjectKind::Secret, name);
     }
@@ -336,7 +339,9 @@ fn resource_claim<'a>(claim: &'a Value, created: &HashMap<&str, &'a str>) -> &'a
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_catalog::catalog;
     use pintle_meta::value::parse;
+    use pintle_schema::{decode, protobuf};
 
     const POD: &str = r#"{"spec":{"nodeName":"n1","serviceAccountName":"sa","imagePullSecrets":[{"name":"s"}],
         "containers":[{"envFrom":[{"configMapRef":{"name":"c"}},{"secretRef":{"name":"s"}}]}],
@@ -349,7 +354,14 @@ mod tests {
     fn references_with(metadata: &str) -> PodReferences {
         let mut pod = parse(POD.as_bytes()).unwrap();
         *pod.entry_at(&["metadata"]).unwrap() = parse(metadata.as_bytes()).unwrap();
-        PodReferences::of(&pod)
+
+        let schema = &catalog().resource("", "pods").unwrap().storage.as_ref().unwrap().schema;
+        let pod = decode::value(pod, schema).unwrap().value;
+        let message = protobuf::encode(schema, &pod).unwrap().to_vec();
+        let references =
+            PodReferences::of(&protobuf::decode_part(schema, &message, &POD_REFERENCES).unwrap());
+        assert_eq!(references, PodReferences::of(&pod));
+        references
     }
 
     #[test]
