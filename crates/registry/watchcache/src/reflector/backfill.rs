@@ -10,8 +10,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use pintle_storage::{
-    ClusterIndex, Error, Event, KeyRange, RangeRequest, Result, Revision, WatchRequest, WatchStream,
-    WatchUpdate,
+    ClusterIndex, Error, Event, KeyRange, KeyValue, RangeRequest, Result, Revision, WatchRequest,
+    WatchStream, WatchUpdate,
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -49,17 +49,24 @@ impl Backfill {
         Backfill { base: resources.base, histories, bytes: 0, floor: loaded, loaded }
     }
 
-    /// Reads the changes before a list of this many `objects`. Those that storage has compacted, or does not deliver in
+    /// Reads the changes before the list with these `parts`. Those that storage has compacted, or does not deliver in
     /// time, are left out.
-    pub(super) async fn read(&mut self, reflector: &Reflector, context: &CacheContext, objects: usize) {
+    pub(super) async fn read(
+        &mut self,
+        reflector: &Reflector,
+        context: &CacheContext,
+        parts: &[Vec<KeyValue>],
+    ) {
+        let objects = parts.iter().map(Vec::len).sum();
         let mut wanted = wanted_floor(context, self.loaded, objects).await;
+        let listed = ListedValues::after(wanted, parts, context.buffers);
         let deadline = Instant::now() + context.timing.backfill_timeout;
         let mut length = context.backfill_revisions;
 
         // An empty store has no history.
         while self.floor > wanted && self.loaded > Revision::FIRST {
             let start = before(self.floor, length).max(wanted);
-            match timeout_at(deadline, self.read_segment(reflector, context, start)).await {
+            match timeout_at(deadline, self.read_segment(reflector, context, &listed, start)).await {
                 Ok(Ok(())) => {
                     self.floor = start;
                     length *= 2;
@@ -104,6 +111,7 @@ impl Backfill {
         &mut self,
         reflector: &Reflector,
         context: &CacheContext,
+        listed: &ListedValues<'_>,
         start: Revision,
     ) -> Result<()> {
         let end = self.floor;
@@ -122,7 +130,7 @@ impl Backfill {
                     // A newer segment, or the reflector's own watch, has the events after the end.
                     let events = events.into_iter().take_while(|event| event.revision() <= end);
                     for event in events.filter(|event| reflector.range.contains(event.key())) {
-                        self.add(event, context.buffers);
+                        self.add(event, listed);
                     }
                     self.shrink_to(context.budget.ring_limit());
                 }
@@ -134,8 +142,8 @@ impl Backfill {
         }
     }
 
-    fn add(&mut self, event: Event, buffers: ValueBuffers) {
-        let event = copy_out_of_response(event, buffers);
+    fn add(&mut self, event: Event, listed: &ListedValues<'_>) {
+        let event = listed.detach(event);
         let key = event.key().clone();
         let prefix = custom_prefix(&key, self.base).unwrap_or_else(|| self.registered_prefix(&key));
         let new_history = || LoadedHistory::new(prefix.len(), Arc::default());
@@ -168,14 +176,40 @@ impl Backfill {
     }
 }
 
-/// Without a copy, one small change of a quiet resource would keep all that a busy one has in the same response.
-fn copy_out_of_response(event: Event, buffers: ValueBuffers) -> Event {
-    let copy = |kv| copy_out_of_page(kv, buffers);
-    match event {
-        Event::Put { kv, prev } => Event::Put { kv: copy(kv), prev: prev.map(copy) },
-        Event::Delete { key, revision, prev } => {
-            Event::Delete { key: Bytes::copy_from_slice(&key), revision, prev: prev.map(copy) }
+/// The recent values of the initial list. The last change of an object has the same value, and shares its memory.
+struct ListedValues<'a> {
+    /// Sorted by revision, which is the order in which changes arrive.
+    values: Vec<(Revision, &'a KeyValue)>,
+    buffers: ValueBuffers,
+}
+
+impl<'a> ListedValues<'a> {
+    fn after(floor: Revision, parts: &'a [Vec<KeyValue>], buffers: ValueBuffers) -> ListedValues<'a> {
+        let recent = parts.iter().flatten().filter(|kv| kv.mod_revision > floor);
+        let mut values: Vec<_> = recent.map(|kv| (kv.mod_revision, kv)).collect();
+        values.sort_unstable_by_key(|(revision, _)| *revision);
+        ListedValues { values, buffers }
+    }
+
+    /// Returns the same event without a reference to the response. Otherwise one small change of a quiet resource would
+    /// keep all that a busy one has in the same response.
+    fn detach(&self, event: Event) -> Event {
+        let copy = |kv| copy_out_of_page(kv, self.buffers);
+        match event {
+            Event::Put { kv, prev } => {
+                Event::Put { kv: self.find(&kv).cloned().unwrap_or_else(|| copy(kv)), prev: prev.map(copy) }
+            }
+            Event::Delete { key, revision, prev } => {
+                Event::Delete { key: Bytes::copy_from_slice(&key), revision, prev: prev.map(copy) }
+            }
         }
+    }
+
+    /// Of several values that one revision has written, it finds only one.
+    fn find(&self, kv: &KeyValue) -> Option<&'a KeyValue> {
+        let position = self.values.binary_search_by_key(&kv.mod_revision, |(revision, _)| *revision).ok()?;
+        let (_, listed) = self.values[position];
+        if listed.key == kv.key { Some(listed) } else { None }
     }
 }
 
@@ -249,7 +283,7 @@ async fn open_watch(reflector: &Reflector, context: &CacheContext, from: Revisio
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_storage::{KeyValue, Payload};
+    use pintle_storage::Payload;
 
     #[test]
     fn kept_change_does_not_keep_the_response_in_memory() {
@@ -273,9 +307,32 @@ mod tests {
             Event::Put { kv: undecryptable, prev: Some(readable()) },
             Event::Delete { key: response.slice(..19), revision: revision.next(), prev: Some(readable()) },
         ] {
-            backfill.add(event, ValueBuffers::Copied);
+            backfill.add(event, &ListedValues::after(Revision::ZERO, &[], ValueBuffers::Copied));
         }
 
         assert!(backfill.bytes > 0 && response.is_unique());
+    }
+
+    #[test]
+    fn change_shares_only_the_listed_value_of_its_key_and_revision() {
+        let version = |key: &'static str, revision| KeyValue {
+            key: key.into(),
+            payload: Payload::Bytes(format!("{key} at {revision}").into()),
+            stale: false,
+            create_revision: Revision::FIRST,
+            mod_revision: Revision::new(revision),
+            version: 1,
+            lease: None,
+        };
+        let parts = [vec![version("a", 5), version("c", 3)]];
+        let listed = ListedValues::after(Revision::ZERO, &parts, ValueBuffers::Copied);
+
+        for (key, revision, is_shared) in [("a", 5, true), ("a", 3, false), ("a", 4, false), ("b", 5, false)]
+        {
+            let event = listed.detach(Event::Put { kv: version(key, revision), prev: None });
+            let Event::Put { kv, .. } = event else { panic!("a put stays a put") };
+            assert_eq!(kv, version(key, revision));
+            assert_eq!(!kv.bytes().unwrap().is_unique(), is_shared, "{key} at {revision}");
+        }
     }
 }

@@ -32,8 +32,7 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
             Ok((revision, entries)) => {
                 let mut backfill = Backfill::new(&reflector, revision);
                 if may_backfill {
-                    let objects: usize = entries.iter().map(Vec::len).sum();
-                    backfill.read(&reflector, &context, objects).await;
+                    backfill.read(&reflector, &context, &entries).await;
                 }
 
                 reflector.replace(entries, revision, backfill);

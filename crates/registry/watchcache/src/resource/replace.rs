@@ -92,14 +92,15 @@ impl ResourceCache {
                 let is_same_version = |existing: &&Arc<Entry>| {
                     existing.mod_revision() == kv.mod_revision && existing.is_loaded()
                 };
-                let existing = last
-                    .get(&kv.key)
-                    .filter(is_same_version)
-                    .or_else(|| loaded.get(&kv.key).filter(is_same_version));
-                let entry = existing.cloned().unwrap_or_else(|| {
-                    let key = loaded.get(&kv.key).map(|existing| Arc::clone(existing.shared_key()));
-                    Entry::cached(kv.clone(), key, self.prefix.len(), ValueBuffers::Shared)
-                });
+                let listed = loaded.get(&kv.key);
+                let existing =
+                    listed.filter(is_same_version).or_else(|| last.get(&kv.key).filter(is_same_version));
+                if let Some(existing) = existing {
+                    return Arc::clone(existing);
+                }
+
+                let key = listed.map(|listed| Arc::clone(listed.shared_key()));
+                let entry = Entry::cached(kv.clone(), key, self.prefix.len(), ValueBuffers::Shared);
                 last.insert(kv.key, Arc::clone(&entry));
                 entry
             });
