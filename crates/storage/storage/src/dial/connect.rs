@@ -20,6 +20,10 @@ use tokio::net::{TcpStream, UnixStream};
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 16 << 20;
 
+/// The largest HTTP/2 frame that a member may send. Each frame costs it a system call, and a frame of the default 16 KiB
+/// needs a second TLS record for its last nine bytes.
+const FRAME_MAX: u32 = 128 << 10;
+
 /// A connection with active calls is pinged after this time without traffic, and closed if no reply arrives. etcd
 /// closes connections that ping more often than every 5 s, or without calls.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
@@ -70,6 +74,7 @@ pub(crate) async fn http2_handshake(
         .timer(TokioTimer::new())
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
+        .max_frame_size(FRAME_MAX)
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(false)
