@@ -17,5 +17,6 @@ mod serve;
 mod shown;
 mod spelling;
 mod stored;
+mod stored_fields;
 mod stored_versions;
 mod upstream;

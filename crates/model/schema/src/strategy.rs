@@ -170,6 +170,11 @@ pub trait Strategy: Debug + Send + Sync {
         None
     }
 
+    /// What a read makes of a selectable field that is stored empty. A read must not change one that is set.
+    fn field_default(&self, _field: &str) -> FieldDefault {
+        FieldDefault::Unknown
+    }
+
     /// Error for a field selector that the kind does not support; `None` for the common text.
     fn unsupported_field_label(&self, _kind: &GroupVersionKind, _field: &str) -> Option<String> {
         None
@@ -200,6 +205,17 @@ pub trait Strategy: Debug + Send + Sync {
     fn row_conditions(&self, _object: &Value) -> Vec<Value> {
         Vec::new()
     }
+}
+
+/// The default of a selectable field. `F` names another field, by its path or by its number.
+#[derive(Clone, Copy, Debug)]
+pub enum FieldDefault<F = &'static str> {
+    /// An empty field stays empty.
+    None,
+    /// It stays empty if this field of the same struct is empty too. For example, `podIP` defaults to the first of `podIPs`.
+    From(F),
+    /// The object has to be decoded to tell.
+    Unknown,
 }
 
 /// Strategy of kinds that need no code.

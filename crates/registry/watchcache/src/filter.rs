@@ -10,6 +10,11 @@ pub trait Filter: Send + Sync {
     /// Whether the object is selected.
     fn matches(&self, entry: &Entry) -> bool;
 
+    /// Whether it reads the labels of each object. A list then prefetches them.
+    fn reads_labels(&self) -> bool {
+        false
+    }
+
     /// Labels that all selected objects have, as they are stored.
     fn label_hint(&self) -> Option<LabelHint> {
         None

@@ -8,8 +8,10 @@
 //!
 //! The message that a write has just encoded needs no check, because the write still has the object.
 
+mod stored_field;
 mod stored_message;
 
+pub use stored_field::StoredField;
 pub use stored_message::{ServedMessage, Verdict};
 
 use crate::form;

@@ -59,16 +59,16 @@ impl<'a> ServedMessage<'a> {
 }
 
 /// An envelope as servers write it.
-struct StoredEnvelope<'a> {
+pub(super) struct StoredEnvelope<'a> {
     /// Magic number and type.
     head: &'a [u8],
     api_version: &'a [u8],
     kind: &'a [u8],
-    message: &'a [u8],
+    pub(super) message: &'a [u8],
 }
 
 impl<'a> StoredEnvelope<'a> {
-    fn read(bytes: &'a [u8]) -> Option<StoredEnvelope<'a>> {
+    pub(super) fn read(bytes: &'a [u8]) -> Option<StoredEnvelope<'a>> {
         let mut fields = Fields::new(bytes.strip_prefix(MAGIC)?);
         let mut type_meta = Fields::new(next_content(&mut fields, 1)?);
         let head = &bytes[..bytes.len() - fields.rest().len()];
@@ -81,7 +81,7 @@ impl<'a> StoredEnvelope<'a> {
         if has_nothing_else { Some(StoredEnvelope { head, api_version, kind, message }) } else { None }
     }
 
-    fn is_of(&self, kind: &GroupVersionKind) -> bool {
+    pub(super) fn is_of(&self, kind: &GroupVersionKind) -> bool {
         let version = if kind.group.is_empty() {
             Some(self.api_version)
         } else {

@@ -83,6 +83,7 @@ impl IndexedField {
     }
 
     fn find(&self, entry: &Entry) -> Option<Str> {
+        entry.prefetch_fields();
         let bytes = entry.value().ok()?;
         if !bytes.starts_with(protobuf::MAGIC) {
             let raw = json::find(bytes, &self.json)?;

@@ -3,13 +3,12 @@
 use super::{json, protobuf};
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
+use pintle_schema::protobuf::wire::{FieldContent, Fields};
+use smallvec::SmallVec;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, Hasher};
 use std::sync::{Arc, Weak};
-
-/// Field number of ObjectMeta in every built-in kind.
-const METADATA: u32 = 1;
 
 /// Field number of the labels in ObjectMeta. Each map entry is a message with the fields [`KEY`] and [`VALUE`].
 const LABELS: u32 = 11;
@@ -42,49 +41,53 @@ impl<'a> Labels<'a> {
     }
 }
 
-/// Finds the labels. `None` if there are none.
+/// The key and the value of a label. They may be no UTF-8.
+type StoredLabel<'a> = (&'a [u8], &'a [u8]);
+
+/// Finds the labels. `None` if there are none, or if they are invalid.
 pub(super) fn scan(bytes: &[u8]) -> Option<Arc<LabelSet>> {
-    let mut labels = LabelSet::preallocated();
-    each_label(bytes, |key, value| labels.push(text(key), text(value)))?;
-    if labels.len() == 0 { None } else { Some(labels.sorted().shared()) }
+    if bytes.starts_with(protobuf::MAGIC) { in_protobuf(bytes) } else { in_json(bytes) }
 }
 
-/// Reads the value that [`scan`] would find for a key that is not empty, and copies nothing.
-pub(super) fn read_one<T>(bytes: &[u8], wanted: &str, read: impl Fn(&str) -> T) -> Option<T> {
-    let mut found = None;
-    each_label(bytes, |key, value| {
-        if key == wanted.as_bytes() {
-            found = Some(read(text(value)));
-        }
-    })?;
-    found
-}
-
-/// Visits the key and the value of each label. Returns `None` if the labels are missing or invalid.
-fn each_label(bytes: &[u8], visit: impl FnMut(&[u8], &[u8])) -> Option<()> {
-    if bytes.starts_with(protobuf::MAGIC) { in_protobuf(bytes, visit) } else { in_json(bytes, visit) }
-}
-
-fn in_json(bytes: &[u8], mut visit: impl FnMut(&[u8], &[u8])) -> Option<()> {
+fn in_json(bytes: &[u8]) -> Option<Arc<LabelSet>> {
     let object = json::find(bytes, &["metadata", "labels"])?;
     let mut members = json::Scanner::members(object)?;
 
+    let mut texts = Vec::new();
     while let Some((key, value)) = members.next_member() {
         let value = value.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
-        visit(json::text(key)?.as_bytes(), json::text(value)?.as_bytes());
+        texts.push((json::text(key)?, json::text(value)?));
     }
-    Some(())
+    let labels: Vec<_> = texts.iter().map(|(key, value)| (key.as_bytes(), value.as_bytes())).collect();
+    LabelSet::shared(&labels)
 }
 
-fn in_protobuf(bytes: &[u8], mut visit: impl FnMut(&[u8], &[u8])) -> Option<()> {
-    let metadata = protobuf::find(protobuf::Envelope::message(bytes)?, &[METADATA])?;
-
-    for (_, entry) in protobuf::contents(metadata).filter(|(number, _)| *number == LABELS) {
-        // Protobuf may leave out an empty key or value.
-        let field = |number| protobuf::find(entry, &[number]).unwrap_or_default();
-        visit(field(KEY), field(VALUE));
+fn in_protobuf(bytes: &[u8]) -> Option<Arc<LabelSet>> {
+    let mut labels = SmallVec::<[StoredLabel<'_>; 16]>::new();
+    let mut fields = Fields::new(protobuf::metadata(bytes)?);
+    while let Some(Ok(field)) = fields.next() {
+        if let (LABELS, FieldContent::Bytes(entry)) = field {
+            labels.push(key_and_value(entry));
+        } else if !labels.is_empty() {
+            // Encoders write the entries of a map one after the other.
+            break;
+        }
     }
-    Some(())
+    LabelSet::shared(&labels)
+}
+
+fn key_and_value(entry: &[u8]) -> StoredLabel<'_> {
+    // Protobuf may leave out an empty key or value.
+    let (mut key, mut value) = StoredLabel::default();
+    let mut fields = Fields::new(entry);
+    while let Some(Ok(field)) = fields.next() {
+        match field {
+            (KEY, FieldContent::Bytes(content)) => key = content,
+            (VALUE, FieldContent::Bytes(content)) => value = content,
+            _ => {}
+        }
+    }
+    (key, value)
 }
 
 fn text(bytes: &[u8]) -> &str {
@@ -99,7 +102,7 @@ static RECENT: [Mutex<Weak<LabelSet>>; RECENT_SETS] = [const { Mutex::new(Weak::
 
 /// Keys and values of an object's labels, copied out of its bytes. Objects with the same labels, such as the pods of a
 /// ReplicaSet, mostly share one copy, which stays in the processor's cache while a selector visits them.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub(super) struct LabelSet {
     /// Each key, followed by its value.
     text: String,
@@ -107,16 +110,20 @@ pub(super) struct LabelSet {
 }
 
 /// Positions in the text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 struct LabelEnds {
     key: usize,
     value: usize,
 }
 
 impl LabelSet {
-    /// An empty set with room for the labels of most objects.
-    fn preallocated() -> LabelSet {
-        LabelSet { text: String::with_capacity(512), ends: Vec::with_capacity(16) }
+    fn new(labels: &[StoredLabel<'_>]) -> LabelSet {
+        let bytes = labels.iter().map(|(key, value)| key.len() + value.len()).sum();
+        let mut set = LabelSet { text: String::with_capacity(bytes), ends: Vec::with_capacity(labels.len()) };
+        for (key, value) in labels {
+            set.push(text(key), text(value));
+        }
+        set.sorted()
     }
 
     pub(super) fn push(&mut self, key: &str, value: &str) {
@@ -126,20 +133,31 @@ impl LabelSet {
         self.ends.push(LabelEnds { key, value: self.text.len() });
     }
 
-    /// An equal set that is in use, or else a new one.
-    fn shared(&self) -> Arc<LabelSet> {
-        let hash = FixedState::default().hash_one(&self.text);
-        let mut recent = RECENT[hash as usize % RECENT_SETS].lock();
-        if let Some(existing) = recent.upgrade()
-            && *existing == *self
-        {
-            return existing;
+    /// A set with these labels that is in use, or else a new one. `None` if there are no labels.
+    fn shared(labels: &[StoredLabel<'_>]) -> Option<Arc<LabelSet>> {
+        if labels.is_empty() {
+            return None;
         }
 
-        // Clones have no spare capacity.
-        let set = Arc::new(LabelSet { text: self.text.clone(), ends: self.ends.clone() });
+        let mut hasher = FixedState::default().build_hasher();
+        for (key, value) in labels {
+            hasher.write(key);
+            hasher.write(value);
+        }
+        let mut recent = RECENT[hasher.finish() as usize % RECENT_SETS].lock();
+        if let Some(existing) = recent.upgrade()
+            && existing.has_exactly(labels)
+        {
+            return Some(existing);
+        }
+
+        let set = Arc::new(LabelSet::new(labels));
         *recent = Arc::downgrade(&set);
-        set
+        Some(set)
+    }
+
+    fn has_exactly(&self, labels: &[StoredLabel<'_>]) -> bool {
+        self.iter().map(|(key, value)| (key.as_bytes(), value.as_bytes())).eq(labels.iter().copied())
     }
 
     /// API servers store labels in this order, but other writers to storage may not. The last value of a key counts.
@@ -189,15 +207,12 @@ impl LabelSet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protobuf::MAGIC;
+    use protobuf::{MAGIC, METADATA};
 
     fn scanned(bytes: &[u8]) -> Vec<(String, String)> {
         let found = scan(bytes);
         let labels = Labels(found.as_deref());
         assert_eq!(labels.len(), labels.iter().count());
-        for key in ["a", "b", "a/b", "c", "no"] {
-            assert_eq!(read_one(bytes, key, str::to_owned).as_deref(), labels.get(key));
-        }
         labels.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }
 
@@ -282,9 +297,7 @@ mod tests {
     }
 
     fn shared(key: &str, value: &str) -> Arc<LabelSet> {
-        let mut labels = LabelSet::preallocated();
-        labels.push(key, value);
-        labels.shared()
+        LabelSet::shared(&[(key.as_bytes(), value.as_bytes())]).unwrap()
     }
 
     #[test]
@@ -292,6 +305,7 @@ mod tests {
         let first = shared("ab", "c");
         let second = shared("a", "bc");
 
+        assert!(!first.has_exactly(&[(b"a", b"bc")]));
         assert_eq!((first.get("ab"), first.get("a")), (Some("c"), None));
         assert_eq!((second.get("ab"), second.get("a")), (None, Some("bc")));
     }

@@ -19,6 +19,7 @@ use pintle_meta::Str;
 use pintle_schema::serve::Verdict;
 use pintle_storage::{KeyValue, Payload, Revision};
 use std::hint::black_box;
+use std::slice::Chunks;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -29,7 +30,13 @@ const OVERHEAD: usize = 240;
 const CACHE_LINE: usize = 64;
 
 /// Lines at the start of a value that mostly hold its type and its metadata up to the resourceVersion.
-const PREFETCHED_LINES: usize = 3;
+const HEAD_LINES: usize = 3;
+
+/// The same up to the end of the labels.
+const LABEL_LINES: usize = 6;
+
+/// Lines at the end of a value that mostly hold its spec and its status. The managed fields come before them.
+const TAIL_LINES: usize = 16;
 
 /// Stored bytes of one object at one revision.
 #[derive(Debug)]
@@ -76,6 +83,13 @@ pub(crate) enum ValueBuffers {
     Copied,
     /// Not copied: storage keeps each value in a buffer of its own.
     Shared,
+}
+
+/// Reads one byte of each line, which loads it into the processor's cache.
+fn touch<'a>(lines: impl Iterator<Item = &'a [u8]>) {
+    for line in lines {
+        black_box(line[0]);
+    }
 }
 
 fn next_id() -> u64 {
@@ -168,10 +182,25 @@ impl Entry {
         black_box(Arc::strong_count(self));
         black_box(self.mod_revision);
 
-        let Content::Bytes(value) = &self.content else { return };
-        for byte in value.iter().step_by(CACHE_LINE).take(PREFETCHED_LINES) {
-            black_box(*byte);
+        touch(self.lines().take(HEAD_LINES));
+    }
+
+    /// The same for a reader of the labels.
+    pub(crate) fn prefetch_labels(&self) {
+        if self.derived.labels.get().is_none() {
+            touch(self.lines().take(LABEL_LINES));
         }
+    }
+
+    /// The same for a scan of the spec or the status. Each field tells where the next one begins, so the scan would wait
+    /// for one line after the other.
+    pub fn prefetch_fields(&self) {
+        touch(self.lines().take(1));
+        touch(self.lines().rev().take(TAIL_LINES));
+    }
+
+    fn lines(&self) -> Chunks<'_, u8> {
+        self.value().map_or(&[][..], |bytes| bytes).chunks(CACHE_LINE)
     }
 
     /// Full key.
@@ -240,14 +269,6 @@ impl Entry {
         Labels(labels.as_deref())
     }
 
-    /// Reads the value of one label, and does not keep the [others](Self::labels) in memory.
-    pub(crate) fn read_label<T>(&self, key: &str, read: impl Fn(&str) -> T) -> Option<T> {
-        match self.derived.labels.get() {
-            Some(labels) => Labels(labels.as_deref()).get(key).map(read),
-            None => labels::read_one(self.value().ok()?, key, read),
-        }
-    }
-
     /// Whether the value can be served as it is stored, as far as readers have found out.
     pub fn verdict(&self) -> &Verdict {
         &self.derived.verdict
@@ -300,7 +321,7 @@ impl Entry {
     fn metadata_member(&self, (name, number): (&str, u32)) -> Option<&[u8]> {
         let bytes = self.value().ok()?;
         if bytes.starts_with(protobuf::MAGIC) {
-            return protobuf::find(protobuf::Envelope::message(bytes)?, &[1, number]);
+            return protobuf::find(protobuf::metadata(bytes)?, &[number]);
         }
         json::find(bytes, &["metadata", name]).filter(|raw| *raw != b"null")
     }

@@ -4,12 +4,29 @@ pub(super) use pintle_schema::protobuf::wire::find;
 use pintle_schema::protobuf::wire::{FieldContent, Fields};
 pub(super) use pintle_schema::protobuf::{Envelope, MAGIC};
 
-/// Length-delimited fields of a message, in order. Stops at truncated bytes.
-pub(super) fn contents(message: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
-    Fields::new(message).map_while(Result::ok).filter_map(|(number, field)| match field {
-        FieldContent::Bytes(content) => Some((number, content)),
-        _ => None,
-    })
+/// Field number of the message in an envelope.
+const RAW: u32 = 2;
+
+/// Field number of ObjectMeta in every built-in kind.
+pub(super) const METADATA: u32 = 1;
+
+/// The metadata of a stored object. It comes first, so the rest of the object is not touched.
+pub(super) fn metadata(stored: &[u8]) -> Option<&[u8]> {
+    let message = first(stored.strip_prefix(MAGIC)?, RAW)?;
+    first(message, METADATA)
+}
+
+/// The content of the first length-delimited field with this number. The search ends at truncated bytes.
+fn first(message: &[u8], wanted: u32) -> Option<&[u8]> {
+    let mut fields = Fields::new(message);
+    while let Some(Ok((number, content))) = fields.next() {
+        if number == wanted
+            && let FieldContent::Bytes(bytes) = content
+        {
+            return Some(bytes);
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -37,6 +54,6 @@ mod tests {
 
     #[test]
     fn invalid_varint_ends_the_scan() {
-        assert_eq!(contents(&[0xff; 20]).next(), None);
+        assert_eq!(first(&[0xff; 20], 1), None);
     }
 }

@@ -1,4 +1,4 @@
-//! List of a key range. The first lists that select by a label build its index.
+//! List of a key range. The second list that selects by a label builds its index.
 
 use super::view::ResourceView;
 use crate::error::{Error, Result};

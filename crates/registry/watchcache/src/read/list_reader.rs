@@ -6,6 +6,7 @@
 //! ```
 
 use std::collections::VecDeque;
+use std::iter::FusedIterator;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -28,8 +29,8 @@ use crate::resource::{RevocableSnapshot, Snapshot, starting_at, undecryptable};
 /// Number of objects in a batch from the cache.
 const CACHE_BATCH: usize = 64;
 
-/// Most objects that a filter sees for one batch from the cache.
-const FILTERED_MAX: usize = 128;
+/// Rounds in which a filter fills one batch from the cache. In each, it sees as many objects as the batch has room for.
+const FILTER_ROUNDS: usize = 4;
 
 /// Most keys in the first batch from storage, if the resource is cached.
 const FIRST_BATCH: u64 = 500;
@@ -363,17 +364,7 @@ impl ListReader {
         let Source::Cache(list) = &self.source else { return false };
         let Some(list) = list.get() else { return false };
 
-        let mut entries = list.within(rest);
-        let mut selected = Vec::with_capacity(CACHE_BATCH);
-        for entry in entries.by_ref().take(FILTERED_MAX) {
-            if filter.is_none_or(|filter| passes(filter, entry)) {
-                selected.push(entry);
-            }
-            // A filter that takes long spends the budget of the task.
-            if selected.len() == CACHE_BATCH || (filter.is_some() && !has_budget_remaining()) {
-                break;
-            }
-        }
+        let (selected, next) = select_batch(list.within(rest).fuse(), filter);
 
         // In a loop of its own, so that the cache misses of the entries overlap.
         for entry in &selected {
@@ -382,7 +373,7 @@ impl ListReader {
         self.batch.extend(selected.into_iter().cloned());
 
         self.is_filtered = filter.is_some();
-        self.rest = entries.next().map(|next| starting_at(rest, Bytes::copy_from_slice(next.key())));
+        self.rest = next.map(|next| starting_at(rest, Bytes::copy_from_slice(next.key())));
         true
     }
 
@@ -429,6 +420,41 @@ impl ListReader {
     fn release(&mut self) {
         self.source = Source::Storage { batch: self.view.first_batch(), beyond: 0 };
     }
+}
+
+/// Returns a batch of the objects that `filter` selects, and the first object that it has not seen.
+fn select_batch<'a>(
+    mut entries: impl FusedIterator<Item = &'a Arc<Entry>>,
+    filter: Option<&dyn Filter>,
+) -> (Vec<&'a Arc<Entry>>, Option<&'a Arc<Entry>>) {
+    let mut selected = Vec::with_capacity(CACHE_BATCH);
+    let Some(filter) = filter else {
+        selected.extend(entries.by_ref().take(CACHE_BATCH));
+        return (selected, entries.next());
+    };
+
+    let mut candidates = Vec::with_capacity(CACHE_BATCH);
+    for _ in 0..FILTER_ROUNDS {
+        candidates.clear();
+        candidates.extend(entries.by_ref().take(CACHE_BATCH - selected.len()));
+        if filter.reads_labels() {
+            for entry in &candidates {
+                entry.prefetch_labels();
+            }
+        }
+
+        let mut unseen = candidates.iter().copied();
+        while let Some(entry) = unseen.next() {
+            if passes(filter, entry) {
+                selected.push(entry);
+            }
+            // A filter that takes long spends the budget of the task.
+            if !has_budget_remaining() {
+                return (selected, unseen.chain(entries).next());
+            }
+        }
+    }
+    (selected, entries.next())
 }
 
 impl std::fmt::Debug for ListReader {

@@ -1,9 +1,11 @@
 //! Index of keys by their labels. Persistent, like the map that it belongs to.
 //!
-//! A label is indexed once a list selects by it, so that writes and memory pay only for labels that are asked for.
+//! A label is indexed once a second list selects by it, so that writes and memory pay only for labels that are asked for
+//! again. The first list visits all objects, which costs less than to index them.
 //! The index has hashes of values: it finds all matching objects, and the reader's filter rejects any others.
 
 use std::hash::BuildHasher;
+use std::hint::black_box;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -50,10 +52,21 @@ struct IndexedLabel {
     name: Str,
     question: Question,
     keys: OrdSet<(ValueHash, Key)>,
-    /// First key that may be missing; `None` if the index is complete.
-    missing_from: Option<Key>,
+    progress: Progress,
+    /// Number of the first lookup that asked for it.
+    first_lookup: u64,
     /// Number of the last lookup that asked for it. Shared by all copies of the map.
     last_lookup: Arc<AtomicU64>,
+}
+
+/// How many of the objects are in the index of a label.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Progress {
+    /// The index is empty, and changes of objects leave it so.
+    NotStarted,
+    /// Objects may be missing from this key on.
+    MissingFrom(Key),
+    Complete,
 }
 
 /// What the index of a label can answer.
@@ -97,15 +110,11 @@ struct Part {
 impl LabelIndex {
     /// Updates the index after the entry of a key has changed.
     pub(super) fn replace(&mut self, before: Option<&Entry>, after: Option<&Entry>) {
-        if self.labels.is_empty() {
-            return;
-        }
-        // An entry keeps the labels that it has read. Otherwise each index would scan its bytes again.
-        for entry in before.into_iter().chain(after) {
-            entry.labels();
-        }
-
         for label in &mut self.labels {
+            if label.progress == Progress::NotStarted {
+                continue;
+            }
+
             let old = before.and_then(|entry| label.value_of(entry));
             let new = after.and_then(|entry| label.value_of(entry));
             if old == new {
@@ -131,7 +140,7 @@ impl LabelIndex {
             match self.find(name, question) {
                 Some((_, label)) => {
                     label.last_lookup.fetch_max(number, Ordering::Relaxed);
-                    if label.missing_from.is_some() {
+                    if label.progress != Progress::Complete {
                         is_incomplete = true;
                     }
                 }
@@ -144,7 +153,7 @@ impl LabelIndex {
         is_incomplete || (is_absent && has_room())
     }
 
-    /// Adds the labels of `hint` as far as there is room. Returns one of them that is incomplete, and the key from
+    /// Adds the labels of `hint` as far as there is room. Returns one that lookup `number` has to complete, and the key from
     /// which [`extend`](Self::extend) has to be called for it.
     pub(super) fn add_labels(&mut self, hint: &LabelHint, number: u64) -> Option<(usize, Key)> {
         for (name, question) in questions(hint) {
@@ -156,7 +165,8 @@ impl LabelIndex {
                 name: name.into(),
                 question,
                 keys: OrdSet::new(),
-                missing_from: Some(Key::default()),
+                progress: Progress::NotStarted,
+                first_lookup: number,
                 last_lookup: Arc::new(AtomicU64::new(number)),
             };
             if self.labels.len() < LABELS_MAX {
@@ -167,7 +177,7 @@ impl LabelIndex {
         }
 
         let mut labels = questions(hint).filter_map(|(name, question)| self.find(name, question));
-        labels.find_map(|(position, label)| Some((position, label.missing_from.clone()?)))
+        labels.find_map(|(position, label)| Some((position, label.first_missing_key(number)?)))
     }
 
     /// Indexes the first of `entries`, which are all from the first missing key on, up to about `bytes` of them.
@@ -189,7 +199,8 @@ impl LabelIndex {
         }
 
         for entry in &step {
-            entry.prefetch();
+            entry.prefetch_labels();
+            black_box(Arc::strong_count(entry.shared_key()));
         }
         for entry in step {
             if let Some(value) = label.value_of(entry) {
@@ -197,7 +208,10 @@ impl LabelIndex {
             }
         }
 
-        label.missing_from = entries.next().map(|entry| Arc::clone(entry.shared_key()));
+        label.progress = match entries.next() {
+            Some(entry) => Progress::MissingFrom(Arc::clone(entry.shared_key())),
+            None => Progress::Complete,
+        };
     }
 
     /// Size of the index, and how often objects have changed it.
@@ -268,7 +282,7 @@ impl LabelIndex {
 
     fn complete(&self, name: &str, question: Question) -> Option<usize> {
         let (position, label) = self.find(name, question)?;
-        if label.missing_from.is_none() { Some(position) } else { None }
+        if label.progress == Progress::Complete { Some(position) } else { None }
     }
 }
 
@@ -279,10 +293,20 @@ impl IndexedLabel {
             return if entry.labels().is_empty() { Some(ValueHash::ANY) } else { None };
         }
 
-        entry.read_label(&self.name, |value| match self.question {
+        entry.labels().get(&self.name).map(|value| match self.question {
             Question::Value => ValueHash::of(value),
             Question::Presence => ValueHash::ANY,
         })
+    }
+
+    /// The key from which `lookup` has to index objects, if it has to.
+    fn first_missing_key(&self, lookup: u64) -> Option<Key> {
+        match &self.progress {
+            Progress::NotStarted if lookup == self.first_lookup => None,
+            Progress::NotStarted => Some(Key::default()),
+            Progress::MissingFrom(key) => Some(Arc::clone(key)),
+            Progress::Complete => None,
+        }
     }
 
     fn is_idle(&self, lookup: u64) -> bool {

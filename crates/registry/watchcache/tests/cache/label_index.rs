@@ -35,6 +35,10 @@ impl Filter for Selector {
         (self.selects_unlabeled && labels.is_empty()) || self.labels.matches_by(|key| labels.get(key))
     }
 
+    fn reads_labels(&self) -> bool {
+        true
+    }
+
     fn label_hint(&self) -> Option<LabelHint> {
         let hint = LabelHint::of(&self.labels)?;
         Some(if self.selects_unlabeled { hint.or_unlabeled() } else { hint })
@@ -98,9 +102,11 @@ async fn indexed_lists_equal_scans_at_any_revision() {
         let selector = Selector::new(selectors[round % selectors.len()], rng.one_in(3));
         let range = pods.range(rng.choose(&[None, Some("ns0"), Some("ns1")]));
 
-        // This leaves a new index incomplete while objects change.
+        // This leaves a new index empty or incomplete while objects change.
         let cancelled = ListRequest::new(range.clone(), Freshness::Any);
-        drop(pods.read_list(&cancelled, Some(selector.clone())).now_or_never());
+        for _ in 0..=round % 2 {
+            drop(pods.read_list(&cancelled, Some(selector.clone())).now_or_never());
+        }
         for _ in 0..15 {
             let number = rng.below(OBJECTS);
             revisions.push(put_random(&fixture, number, &mut rng).await);
@@ -120,7 +126,7 @@ async fn indexed_lists_equal_scans_at_any_revision() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn list_visits_only_the_objects_of_its_rarest_label() {
+async fn second_list_visits_only_the_objects_of_its_rarest_label() {
     let fixture = filled(&mut Rng::new(2)).await;
     let pods = fixture.pods();
     let request = ListRequest::new(pods.range(None), Freshness::Latest).limit(OBJECTS);
@@ -128,6 +134,9 @@ async fn list_visits_only_the_objects_of_its_rarest_label() {
 
     for (text, visited) in [("app=none", 0), ("other", 0), ("app,tier=1", with_tier)] {
         let selector = Selector::new(text, false);
+        assert_eq!(listed(&pods, request.clone(), &selector).await.len(), visited, "{text}");
+        assert_eq!(selector.visited.swap(0, Ordering::Relaxed), OBJECTS as usize, "{text}");
+
         assert_eq!(listed(&pods, request.clone(), &selector).await.len(), visited, "{text}");
         assert_eq!(selector.visited.load(Ordering::Relaxed), visited, "{text}");
     }
@@ -139,6 +148,7 @@ async fn idle_label_makes_room_and_open_lists_keep_their_index() {
     let pods = fixture.pods();
     let request = ListRequest::new(pods.range(None), Freshness::Any).limit(OBJECTS);
     let with_tier = Selector::new("tier", false);
+    listed(&pods, request.clone(), &with_tier).await;
     let mut open = pods.read_list(&request, Some(with_tier.clone())).await.unwrap();
     for label in 1..16 {
         listed(&pods, request.clone(), &Selector::new(&format!("l{label}"), false)).await;
@@ -149,6 +159,7 @@ async fn idle_label_makes_room_and_open_lists_keep_their_index() {
     for _ in 0..10_000 {
         pods.read_list(&elsewhere, Some(selector.clone())).await.unwrap();
     }
+    listed(&pods, request.clone(), &Selector::new("app=a1", false)).await;
     let keys = listed(&pods, request.clone(), &selector).await;
     assert_eq!(selector.visited.load(Ordering::Relaxed), keys.len());
     assert_eq!(keys, scanned(&pods, request.clone(), &selector).await);
@@ -170,6 +181,7 @@ async fn labels_beyond_the_limit_are_selected_without_an_index() {
     }
 
     let selector = Selector::new("app=a1", false);
+    listed(&pods, request.clone(), &Selector::new("app=a1", false)).await;
     let keys = listed(&pods, request.clone(), &selector).await;
     assert_eq!(selector.visited.load(Ordering::Relaxed), OBJECTS as usize);
     assert_eq!(keys, scanned(&pods, request, &selector).await);

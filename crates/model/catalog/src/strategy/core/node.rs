@@ -5,6 +5,7 @@ use crate::feature_gates::Gate;
 use crate::fields::{definition, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::{Object, Value};
+use pintle_schema::strategy::FieldDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 use std::collections::BTreeSet;
 
@@ -91,6 +92,10 @@ impl Strategy for Node {
             "spec.unschedulable" => Some(is_unschedulable(object).to_string()),
             _ => None,
         }
+    }
+
+    fn field_default(&self, field: &str) -> FieldDefault {
+        if field == "spec.unschedulable" { FieldDefault::None } else { FieldDefault::Unknown }
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {

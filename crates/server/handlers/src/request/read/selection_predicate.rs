@@ -1,5 +1,5 @@
 //! Label, field and shard selectors for cached entries. Labels, UIDs and indexed fields are scanned, and names come from
-//! the key. Other fields are extracted from an object once: strings of stored messages by a scan, and the rest by decoding.
+//! the key. Other fields are extracted from an object once: by a scan of the stored message where that tells, or else by decoding.
 //!
 //! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
 //! error, as in kube-apiserver, instead of leaving it out.
@@ -13,10 +13,10 @@ use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{Object, Str, Value};
 use pintle_resources::ResourceEndpoint;
+use pintle_schema::form;
 use pintle_schema::resource::Version;
-use pintle_schema::serve::StoredObject;
+use pintle_schema::serve::StoredField;
 use pintle_schema::strategy::LabelDefault;
-use pintle_schema::{Type, form, protobuf};
 use pintle_watchcache::{
     Entry, Filter, IndexedField, LabelHint, ResourceView, SelectableFieldsId, WatchScope,
 };
@@ -33,8 +33,8 @@ pub(crate) struct SelectionPredicate {
     /// Counts the objects that are in other shards. Only a watch has it.
     filtered_events: Option<Counter>,
     indexed: Arc<[IndexedField]>,
-    /// Further fields of the selector that can be read from a message that has all defaults.
-    scanned: Vec<IndexedField>,
+    /// Further fields of the selector that can be read from a stored message, by their paths.
+    scanned: Vec<(Str, StoredField)>,
     fields_id: SelectableFieldsId,
 }
 
@@ -216,17 +216,11 @@ impl SelectionPredicate {
         self.text(entry, path)
     }
 
-    /// Whether the entry is a protobuf message that decoding would not change.
-    fn is_served_as_stored(&self, entry: &Entry) -> bool {
-        let Ok(bytes) = entry.value() else { return false };
-        let object = StoredObject {
-            resource: &self.endpoint.resource,
-            version: field_version(&self.endpoint),
-            bytes,
-            revision: entry.mod_revision().get(),
-            verdict: entry.verdict(),
-        };
-        object.message().is_some()
+    /// Text of a selectable field; `None` if the object has to be decoded for it.
+    fn scanned_text(&self, entry: &Entry, member: &str) -> Option<Str> {
+        let (_, field) = self.scanned.iter().find(|(path, _)| path == member)?;
+        entry.prefetch_fields();
+        field.text(entry.value().ok()?).map(Str::from)
     }
 
     /// Path of the field that a field label selects by.
@@ -243,9 +237,9 @@ impl SelectionPredicate {
 
         let all_texts =
             |object: &Value| self.members().map(|member| self.text_in(object, member)).enumerate().collect();
-        let extract = || match self.scanned.iter().find(|scanned| scanned.name == *member) {
-            Some(scanned) if self.is_served_as_stored(entry) => Some(vec![(index, scanned.value(entry))]),
-            _ => self.read_decoded(entry, all_texts),
+        let extract = || match self.scanned_text(entry, member) {
+            Some(text) => Some(vec![(index, text)]),
+            None => self.read_decoded(entry, all_texts),
         };
         entry.field_text(&self.fields_id, index, extract)
     }
@@ -288,37 +282,22 @@ fn scanned_fields(
     endpoint: &ResourceEndpoint,
     selector: &FieldSelector,
     indexed: &[IndexedField],
-) -> Vec<IndexedField> {
+) -> Vec<(Str, StoredField)> {
     let mut scanned = Vec::new();
     for selectable in &endpoint.version().selectable_fields {
         let is_named = selector.requirements().iter().any(|required| required.field == selectable.label);
         let is_indexed = indexed.iter().any(|field| field.name == selectable.field);
+        let is_in_key = selectable.field.starts_with("metadata.");
         if is_named
             && !is_indexed
-            && let Some(field) = scannable_field(endpoint, &selectable.field)
+            && !is_in_key
+            && let Some(field) =
+                StoredField::new(&endpoint.resource, field_version(endpoint), &selectable.field)
         {
-            scanned.push(field);
+            scanned.push((selectable.field.clone(), field));
         }
     }
     scanned
-}
-
-/// The field with this path, if it is a plain string in a protobuf message, outside the metadata.
-fn scannable_field(endpoint: &ResourceEndpoint, name: &Str) -> Option<IndexedField> {
-    // The strategy decides by the name alone which fields it computes.
-    let is_computed = endpoint.resource.strategy.selectable_field(&Value::map(), name).is_some();
-    if is_computed || name.starts_with("metadata.") {
-        return None;
-    }
-
-    let schema = &field_version(endpoint).schema;
-    let json: Vec<Str> = name.split('.').map(Str::from).collect();
-    if !matches!(schema.type_at(&json), Some(Type::String)) {
-        return None;
-    }
-
-    let protobuf = protobuf::numbers(schema, &json)?;
-    Some(IndexedField { name: name.clone(), json, protobuf })
 }
 
 /// Version in which fields are read: the storage version, so that requests for all versions share the
@@ -338,6 +317,10 @@ impl Filter for SelectionPredicate {
         // A selector may skip thousands of objects.
         check_slice();
         self.shard_matches(entry) && self.labels_match(entry) && self.fields_match(entry)
+    }
+
+    fn reads_labels(&self) -> bool {
+        !self.labels.is_everything()
     }
 
     fn allows_field(&self, name: &str, value: &str) -> bool {

@@ -19,6 +19,7 @@ use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{CONTAINER_INPUTS, VOLUME_INPUTS, default_spec, drop_outdated};
 use pintle_meta::Value;
+use pintle_schema::strategy::FieldDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 use std::sync::LazyLock;
 
@@ -100,6 +101,15 @@ impl Strategy for Pod {
             // Accepted in selectors, but it matches no pod.
             "status.podIPs" => Some(String::new()),
             _ => None,
+        }
+    }
+
+    fn field_default(&self, field: &str) -> FieldDefault {
+        match field {
+            "spec.hostNetwork" | "status.nominatedNodeName" => FieldDefault::None,
+            "spec.serviceAccountName" => FieldDefault::From("spec.serviceAccount"),
+            "status.podIP" => FieldDefault::From("status.podIPs"),
+            _ => FieldDefault::Unknown,
         }
     }
 
