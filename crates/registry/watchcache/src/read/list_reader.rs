@@ -30,7 +30,7 @@ use crate::resource::{RevocableSnapshot, Snapshot, starting_at, undecryptable};
 const CACHE_BATCH: usize = 64;
 
 /// Rounds in which a filter fills one batch from the cache. In each, it sees as many objects as the batch has room for.
-const FILTER_ROUNDS: usize = 4;
+const FILTER_ROUNDS: usize = 2;
 
 /// Most keys in the first batch from storage, if the resource is cached.
 const FIRST_BATCH: u64 = 500;
