@@ -13,6 +13,7 @@ mod audit;
 mod bad_input;
 mod controllers;
 mod custom_resources;
+mod damaged_objects;
 mod debugging;
 mod deletes;
 mod distributions;

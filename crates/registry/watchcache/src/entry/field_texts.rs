@@ -82,6 +82,20 @@ impl IndexedField {
         self.find(entry).unwrap_or_default()
     }
 
+    /// The same, but `None` if the field is missing from a damaged message, so that its value is unknown.
+    pub fn known_value(&self, entry: &Entry) -> Option<Str> {
+        match self.find(entry) {
+            Some(value) => Some(value),
+            None if protobuf::is_damaged_along(entry.value().ok()?, &self.protobuf) => None,
+            None => Some(Str::new()),
+        }
+    }
+
+    /// Only a protobuf message can be damaged in one place and readable in others.
+    pub(super) fn is_damaged_in(&self, entry: &Entry) -> bool {
+        !self.protobuf.is_empty() && self.known_value(entry).is_none()
+    }
+
     fn find(&self, entry: &Entry) -> Option<Str> {
         entry.prefetch_fields();
         let bytes = entry.value().ok()?;

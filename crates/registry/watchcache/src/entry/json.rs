@@ -23,6 +23,16 @@ pub(super) fn find<'a>(bytes: &'a [u8], path: &[impl AsRef<str>]) -> Option<&'a 
     Some(value)
 }
 
+/// Whether the text is an object that is not truncated.
+pub(super) fn is_whole_object(bytes: &[u8]) -> bool {
+    let bytes = bytes.trim_ascii_start();
+    if !bytes.starts_with(b"{") {
+        return false;
+    }
+    // API servers store an object as one line, so only other texts have to be scanned.
+    bytes.ends_with(b"}\n") || Scanner { bytes, position: 0 }.skip_container().is_some()
+}
+
 /// Text of a scalar: an unescaped string, or the raw number or boolean. `None` for null, objects and arrays.
 pub(super) fn scalar(raw: &[u8]) -> Option<std::borrow::Cow<'_, str>> {
     match raw.first()? {

@@ -72,7 +72,11 @@ enum Content {
 impl Content {
     fn is_opaque(&self) -> bool {
         let Content::Bytes(bytes) = self else { return true };
-        !bytes.starts_with(protobuf::MAGIC) && !bytes.trim_ascii_start().starts_with(b"{")
+        if bytes.starts_with(protobuf::MAGIC) {
+            protobuf::has_damaged_metadata(bytes)
+        } else {
+            !json::is_whole_object(bytes)
+        }
     }
 }
 
@@ -100,13 +104,20 @@ fn next_id() -> u64 {
 
 impl Entry {
     /// Creates an entry that is kept in the cache. `key` is the key of `kv`, if another entry has it already.
+    /// `fields` are the indexed fields of its resource.
     pub(crate) fn cached(
         kv: KeyValue,
         key: Option<Arc<[u8]>>,
         prefix: usize,
         buffers: ValueBuffers,
+        fields: &[IndexedField],
     ) -> Arc<Entry> {
-        Arc::new(Entry::new(next_id(), kv, key, prefix, buffers))
+        let mut entry = Entry::new(next_id(), kv, key, prefix, buffers);
+        // Readers rely on the index of the first field. A Pod whose node can't be read would look deleted to its kubelet.
+        if fields.first().is_some_and(|field| field.is_damaged_in(&entry)) {
+            entry.is_opaque = true;
+        }
+        Arc::new(entry)
     }
 
     /// Creates an entry for a single response.
@@ -162,7 +173,7 @@ impl Entry {
     fn with_content(&self, content: Content) -> Entry {
         Entry {
             key: Arc::clone(&self.key),
-            is_opaque: content.is_opaque(),
+            is_opaque: self.is_opaque || content.is_opaque(),
             was_requested: AtomicBool::new(false),
             content,
             derived: Derived::default(),
@@ -221,8 +232,8 @@ impl Entry {
         }
     }
 
-    /// Whether no labels or fields can be found in the value: it can't be decrypted, or is neither JSON nor
-    /// protobuf. Every selector selects such an object, so that its readers get an error instead of missing it.
+    /// Whether the labels or the first indexed field are unknown: the value can't be decrypted, is neither JSON nor
+    /// protobuf, or is damaged there. Every selector selects such an object, so that its readers get an error instead of missing it.
     pub(crate) fn is_opaque(&self) -> bool {
         self.is_opaque
     }

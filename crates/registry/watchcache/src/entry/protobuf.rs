@@ -16,6 +16,35 @@ pub(super) fn metadata(stored: &[u8]) -> Option<&[u8]> {
     first(message, METADATA)
 }
 
+/// Whether the metadata of a stored object is invalid, or can't be found because the object is.
+pub(super) fn has_damaged_metadata(stored: &[u8]) -> bool {
+    match metadata(stored) {
+        Some(metadata) => is_invalid(metadata),
+        None => Envelope::message(stored).is_none_or(is_invalid),
+    }
+}
+
+fn is_invalid(message: &[u8]) -> bool {
+    for field in Fields::new(message) {
+        if field.is_err() {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether a stored object is protobuf, and its envelope or a message on the way to the field at `path` is invalid.
+pub(super) fn is_damaged_along(stored: &[u8], path: &[u32]) -> bool {
+    let Some(mut message) = stored.strip_prefix(MAGIC) else { return false };
+    for number in [RAW].iter().chain(path) {
+        if is_invalid(message) {
+            return true;
+        }
+        message = find(message, &[*number]).unwrap_or_default();
+    }
+    false
+}
+
 /// The content of the first length-delimited field with this number. The search ends at truncated bytes.
 fn first(message: &[u8], wanted: u32) -> Option<&[u8]> {
     let mut fields = Fields::new(message);

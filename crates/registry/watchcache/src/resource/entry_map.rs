@@ -109,8 +109,11 @@ impl EntryMap {
                 continue;
             }
 
-            let allowed: Vec<_> =
-                keys.iter().filter(|(value, _)| filter.allows_field(&field.name, value)).collect();
+            // An entry whose field can't be read is indexed as empty. The filter has to see it.
+            let allowed: Vec<_> = keys
+                .iter()
+                .filter(|(value, _)| value.is_empty() || filter.allows_field(&field.name, value))
+                .collect();
             let entries: usize = allowed.iter().map(|(_, keys)| keys.len()).sum();
             if entries < self.len() / 2 {
                 return Some((position, allowed.into_iter().map(|(value, _)| value.clone()).collect()));

@@ -202,7 +202,7 @@ impl SelectionPredicate {
         true
     }
 
-    /// Text that a field label selects by; `None` if the object has to be decoded for it, and can't be.
+    /// Text that a field label selects by; `None` if the object is too damaged to tell.
     fn selected_text(&self, entry: &Entry, label: &str) -> Option<Str> {
         let path = match label {
             "metadata.name" => return Some(Str::from(entry.name())),
@@ -211,7 +211,7 @@ impl SelectionPredicate {
         };
 
         if let Some(indexed) = self.indexed.iter().find(|indexed| indexed.name == *path) {
-            return Some(indexed.value(entry));
+            return indexed.known_value(entry);
         }
         self.text(entry, path)
     }
