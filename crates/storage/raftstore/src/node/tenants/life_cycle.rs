@@ -5,7 +5,7 @@
 //!                                                               removed --restore--> closed
 //! ```
 //!
-//! Two keys outside of all tenants hold the state. So a backup has the state that belongs to its other keys, a transaction
+//! Keys outside of all tenants hold the state. So a backup has the state that belongs to its other keys, a transaction
 //! can compare it, and members of 0.3 replicate it.
 
 use crate::key_index::Span;
