@@ -10,33 +10,55 @@ const BY_NODE: &str = "fieldSelector=spec.nodeName=damaged";
 const BY_OTHER_NODE: &str = "fieldSelector=spec.nodeName=a";
 const BY_PHASE: &str = "fieldSelector=status.phase=Failed";
 
-const JSON: &str = r#"{"kind":"Pod","apiVersion":"v1","metadata":{"labels":{"app":"damaged"}},"spec":{"nodeName":"damaged"}}"#;
+const JSON: &str = r#"{"kind":"Pod","apiVersion":"v1","metadata":{"labels":{"app":"damaged"}},"spec":{"nodeName":"damaged"},"status":{"phase":"Failed"}}"#;
 
+/// The response to a get is the right answer: each list fails like it, or selects by the object that it returns.
 #[tokio::test]
-async fn truncated_pod_is_never_left_out() {
+async fn selectors_agree_with_a_get() {
     let directory = Directory::new();
     let (storage, _member) = member::start_single(&directory).await;
     let server = start_with_running_pods(&storage).await;
 
+    for value in altered_values() {
+        put(&storage, "damaged", value.clone()).await;
+        let got = server.get(&format!("{PODS}/damaged")).await;
+        let pod = got.json();
+
+        for (selector, is_selected) in [
+            (BY_LABEL, pod.text_at(&["metadata", "labels", "app"]) == "damaged"),
+            (BY_NODE, pod.text_at(&["spec", "nodeName"]) == "damaged"),
+            (BY_PHASE, pod.text_at(&["status", "phase"]) == "Failed"),
+        ] {
+            let list = server.get(&format!("{PODS}?{selector}")).await;
+            let context = format!("{selector} with {}: {}", value.escape_ascii(), list.text());
+            assert_eq!(list.status, got.status, "{context}");
+            if got.status == 200 {
+                assert_eq!(list.json().items_at(&["items"]).len(), usize::from(is_selected), "{context}");
+            }
+        }
+    }
+}
+
+/// Every truncation of a Pod in both formats, a wrong byte in every place, and JSON that no API server writes.
+fn altered_values() -> Vec<Vec<u8>> {
     let parts = parts_of_pod("damaged", "Failed");
-    let whole = stored(&parts);
     let mut values = Vec::new();
-    for bytes in [&whole[..], JSON.as_bytes()] {
-        values.extend((1..bytes.len()).step_by(3).map(|end| bytes[..end].to_vec()));
+    for (whole, wrong_byte) in [(stored(&parts), 0x7f), (format!("{JSON}\n").into_bytes(), b'?')] {
+        for place in 1..whole.len() {
+            values.push(whole[..place].to_vec());
+            let mut changed = whole.clone();
+            changed[place] = wrong_byte;
+            values.push(changed);
+        }
     }
     for damaged in 0..parts.len() {
         let mut parts = parts.clone();
         parts[damaged].pop();
         values.push(stored(&parts));
     }
-
-    for value in values {
-        put(&storage, "damaged", value.clone()).await;
-        for selector in [BY_LABEL, BY_NODE, BY_PHASE] {
-            let reply = server.get(&format!("{PODS}?{selector}")).await;
-            assert_eq!(reply.status, 500, "{selector} with {}: {}", value.escape_ascii(), reply.text());
-        }
-    }
+    values.push(JSON.replace('e', r"\u0065").into_bytes());
+    values.push(JSON.replace(r#""app""#, r#""a":null,"app""#).into_bytes());
+    values
 }
 
 #[tokio::test]

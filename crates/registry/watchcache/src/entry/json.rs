@@ -2,6 +2,8 @@
 //! lenient, because an API server wrote the bytes: it reads valid JSON, and stops at truncated text, but does not
 //! validate.
 
+use serde::de::IgnoredAny;
+
 /// Position in a JSON text.
 pub(super) struct Scanner<'a> {
     bytes: &'a [u8],
@@ -15,7 +17,7 @@ pub(super) fn find<'a>(bytes: &'a [u8], path: &[impl AsRef<str>]) -> Option<&'a 
         let mut members = Scanner::members(value)?;
         value = loop {
             let (key, found) = members.next_member()?;
-            if key == name.as_ref().as_bytes() {
+            if key_is(key, name.as_ref()) {
                 break found;
             }
         };
@@ -23,14 +25,14 @@ pub(super) fn find<'a>(bytes: &'a [u8], path: &[impl AsRef<str>]) -> Option<&'a 
     Some(value)
 }
 
-/// Whether the text is an object that is not truncated.
-pub(super) fn is_whole_object(bytes: &[u8]) -> bool {
-    let bytes = bytes.trim_ascii_start();
-    if !bytes.starts_with(b"{") {
-        return false;
-    }
-    // API servers store an object as one line, so only other texts have to be scanned.
-    bytes.ends_with(b"}\n") || Scanner { bytes, position: 0 }.skip_container().is_some()
+/// Other writers to storage may escape any character of a key.
+fn key_is(raw: &[u8], name: &str) -> bool {
+    if raw.contains(&b'\\') { text(raw).as_deref() == Some(name) } else { raw == name.as_bytes() }
+}
+
+/// Whether the text is a valid object. The scanner can be trusted only then.
+pub(super) fn is_valid_object(bytes: &[u8]) -> bool {
+    bytes.trim_ascii_start().starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(bytes).is_ok()
 }
 
 /// Text of a scalar: an unescaped string, or the raw number or boolean. `None` for null, objects and arrays.

@@ -44,6 +44,16 @@ impl<'a> Labels<'a> {
 /// The key and the value of a label. They may be no UTF-8.
 type StoredLabel<'a> = (&'a [u8], &'a [u8]);
 
+/// Whether the value is so damaged that [`scan`] may miss labels.
+pub(super) fn are_unreadable(bytes: &[u8]) -> bool {
+    if !bytes.starts_with(protobuf::MAGIC) {
+        return !json::is_valid_object(bytes);
+    }
+    [KEY, VALUE]
+        .into_iter()
+        .any(|part| protobuf::is_damaged_along(bytes, &[protobuf::METADATA, LABELS, part]))
+}
+
 /// Finds the labels. `None` if there are none, or if they are invalid.
 pub(super) fn scan(bytes: &[u8]) -> Option<Arc<LabelSet>> {
     if bytes.starts_with(protobuf::MAGIC) { in_protobuf(bytes) } else { in_json(bytes) }
@@ -55,7 +65,8 @@ fn in_json(bytes: &[u8]) -> Option<Arc<LabelSet>> {
 
     let mut texts = Vec::new();
     while let Some((key, value)) = members.next_member() {
-        let value = value.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
+        // As in Go, null is decoded as an empty string.
+        let value = if value == b"null" { &[] } else { value.strip_prefix(b"\"")?.strip_suffix(b"\"")? };
         texts.push((json::text(key)?, json::text(value)?));
     }
     let labels: Vec<_> = texts.iter().map(|(key, value)| (key.as_bytes(), value.as_bytes())).collect();

@@ -72,11 +72,7 @@ enum Content {
 impl Content {
     fn is_opaque(&self) -> bool {
         let Content::Bytes(bytes) = self else { return true };
-        if bytes.starts_with(protobuf::MAGIC) {
-            protobuf::has_damaged_metadata(bytes)
-        } else {
-            !json::is_whole_object(bytes)
-        }
+        labels::are_unreadable(bytes)
     }
 }
 
@@ -173,7 +169,8 @@ impl Entry {
     fn with_content(&self, content: Content) -> Entry {
         Entry {
             key: Arc::clone(&self.key),
-            is_opaque: self.is_opaque || content.is_opaque(),
+            // A value that is derived from a readable one is readable too.
+            is_opaque: self.is_opaque || !matches!(content, Content::Bytes(_)),
             was_requested: AtomicBool::new(false),
             content,
             derived: Derived::default(),

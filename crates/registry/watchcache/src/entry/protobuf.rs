@@ -16,31 +16,29 @@ pub(super) fn metadata(stored: &[u8]) -> Option<&[u8]> {
     first(message, METADATA)
 }
 
-/// Whether the metadata of a stored object is invalid, or can't be found because the object is.
-pub(super) fn has_damaged_metadata(stored: &[u8]) -> bool {
-    match metadata(stored) {
-        Some(metadata) => is_invalid(metadata),
-        None => Envelope::message(stored).is_none_or(is_invalid),
-    }
-}
-
-fn is_invalid(message: &[u8]) -> bool {
-    for field in Fields::new(message) {
-        if field.is_err() {
-            return true;
-        }
-    }
-    false
-}
-
-/// Whether a stored object is protobuf, and its envelope or a message on the way to the field at `path` is invalid.
+/// Whether a stored object is protobuf, and its envelope or a message on the way to the string at `path` is invalid. Such
+/// an object can't be decoded.
 pub(super) fn is_damaged_along(stored: &[u8], path: &[u32]) -> bool {
-    let Some(mut message) = stored.strip_prefix(MAGIC) else { return false };
-    for number in [RAW].iter().chain(path) {
-        if is_invalid(message) {
+    if !stored.starts_with(MAGIC) {
+        return false;
+    }
+    match Envelope::read(stored) {
+        Ok(envelope) => is_invalid_along(envelope.raw, path),
+        Err(_) => true,
+    }
+}
+
+fn is_invalid_along(message: &[u8], path: &[u32]) -> bool {
+    let Some((wanted, rest)) = path.split_first() else { return false };
+    for field in Fields::new(message) {
+        let is_invalid = match field {
+            Ok((number, _)) if number != *wanted => false,
+            Ok((_, FieldContent::Bytes(inner))) => is_invalid_along(inner, rest),
+            Ok(_) | Err(_) => true,
+        };
+        if is_invalid {
             return true;
         }
-        message = find(message, &[*number]).unwrap_or_default();
     }
     false
 }
