@@ -1,6 +1,6 @@
 //! Deployments that the real controller manager and scheduler roll out. The simulated kubelets start and stop their Pods at once.
 
-use super::metadata::split_event;
+use super::metadata::{split_event, version_of_event};
 use super::objectives::Scope;
 use super::{Cluster, ClusterArgs};
 use crate::control_plane::ControlPlane;
@@ -11,7 +11,6 @@ use crate::manifests::status::{self, Container};
 use crate::manifests::{self, manifest, set};
 use crate::progress::{for_each, wait_for_count};
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use pintle_launcher::Process;
 use pintle_meta::{Object, Value};
 use std::collections::HashMap;
@@ -27,8 +26,7 @@ const CONCURRENT_CREATES: usize = 8;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Time in which no Deployment is completed, after which the others count as stuck.
 const STALL_MAX: Duration = Duration::from_secs(300);
-const BOUND_PODS: &str =
-    "/api/v1/pods?fieldSelector=spec.nodeName%21%3D&watch=true&timeoutSeconds=86400&resourceVersion=0";
+const BOUND_PODS: &str = "/api/v1/pods?fieldSelector=spec.nodeName%21%3D&watch=true";
 
 /// With the default rate limits, the first Pods would take many minutes.
 const COMMON_FLAGS: &[&str] =
@@ -71,10 +69,9 @@ impl Rollouts {
             components.push(plane.spawn(name, command)?);
         }
 
-        let events = cluster.operator.open(&Protobuf.get(BOUND_PODS)).await?;
         let mut pod_watch = JoinSet::new();
         let shared = Arc::clone(cluster);
-        pod_watch.spawn(async move { shared.recorder.note(follow_pods(&shared, events).await) });
+        pod_watch.spawn(async move { shared.recorder.note(follow_pods(&shared).await) });
 
         let deployments = (args.nodes * args.pods_per_node).div_ceil(REPLICAS);
         let mut rollouts =
@@ -157,35 +154,50 @@ fn is_complete(deployment: &Value) -> bool {
 }
 
 /// Lets the kubelet of each Pod start it once, and stop it once.
-async fn follow_pods(cluster: &Arc<Cluster>, mut body: Incoming) -> Result<(), Failure> {
+async fn follow_pods(cluster: &Arc<Cluster>) -> Result<(), Failure> {
     let nodes: HashMap<_, _> =
         (0..cluster.layout.nodes).map(|node| (cluster.layout.node_name(node), node)).collect();
-    let mut frames = Frames::new(Protobuf);
     let mut last_actions = HashMap::new();
     let mut requests = JoinSet::new();
+    let mut version = "0".to_owned();
 
-    while let Some(frame) = body.frame().await {
-        let mut pods = Vec::new();
-        frames.push(&frame?.into_data().unwrap_or_default(), |event| {
-            if let Some((b"ADDED" | b"MODIFIED", pod)) = split_event(event) {
-                pods.push(Protobuf.decode(pod));
-            }
-        });
+    // kube-apiserver ends a watch that falls behind a burst of changes, and expects the client to resume it.
+    loop {
+        let watch = Protobuf.get(format!("{BOUND_PODS}&resourceVersion={version}"));
+        let mut body = cluster.operator.open(&watch).await?;
+        let mut frames = Frames::new(Protobuf);
 
-        for pod in pods {
-            let pod = pod?;
-            let action = if pod.deletion_timestamp().is_some() { Action::Stop } else { Action::Start };
-            let is_new = last_actions.insert(pod.uid().to_owned(), action) != Some(action);
-            if is_new && let Some(&node) = nodes.get(pod.text_at(&["spec", "nodeName"])) {
-                let cluster = Arc::clone(cluster);
-                requests.spawn(async move { cluster.recorder.note(act(&cluster, node, &pod, action).await) });
+        while let Some(frame) = body.frame().await {
+            let data = frame?.into_data().unwrap_or_default();
+            for pod in changed_pods(&mut frames, &data, &mut version)? {
+                let action = if pod.deletion_timestamp().is_some() { Action::Stop } else { Action::Start };
+                let is_new = last_actions.insert(pod.uid().to_owned(), action) != Some(action);
+                if is_new && let Some(&node) = nodes.get(pod.text_at(&["spec", "nodeName"])) {
+                    let cluster = Arc::clone(cluster);
+                    requests
+                        .spawn(async move { cluster.recorder.note(act(&cluster, node, &pod, action).await) });
+                }
             }
-        }
-        while let Some(finished) = requests.try_join_next() {
-            finished.map_err(std::io::Error::other)?;
+            while let Some(finished) = requests.try_join_next() {
+                finished.map_err(std::io::Error::other)?;
+            }
         }
     }
-    Err(Failure::Server("the watch of Pods has ended".to_owned()))
+}
+
+/// The Pods that the events in `data` add or modify. Sets `version` to that of the last event.
+fn changed_pods(frames: &mut Frames, data: &[u8], version: &mut String) -> Result<Vec<Value>, Failure> {
+    let mut pods = Vec::new();
+    frames.push(data, |event| {
+        match version_of_event(event) {
+            Some(latest) => latest.clone_into(version),
+            None => pods.push(Err(Failure::Server("the watch of Pods has sent an error event".to_owned()))),
+        }
+        if let Some((b"ADDED" | b"MODIFIED", pod)) = split_event(event) {
+            pods.push(Protobuf.decode(pod));
+        }
+    });
+    pods.into_iter().collect()
 }
 
 async fn act(cluster: &Cluster, node: usize, pod: &Value, action: Action) -> Result<(), Failure> {
