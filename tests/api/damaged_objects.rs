@@ -12,6 +12,33 @@ const BY_PHASE: &str = "fieldSelector=status.phase=Failed";
 
 const JSON: &str = r#"{"kind":"Pod","apiVersion":"v1","metadata":{"labels":{"app":"damaged"}},"spec":{"nodeName":"damaged"},"status":{"phase":"Failed"}}"#;
 
+#[tokio::test]
+async fn truncated_pod_is_never_left_out() {
+    let directory = Directory::new();
+    let (storage, _member) = member::start_single(&directory).await;
+    let server = start_with_running_pods(&storage).await;
+
+    let parts = parts_of_pod("damaged", "Failed");
+    let whole = stored(&parts);
+    let mut values = Vec::new();
+    for bytes in [&whole[..], JSON.as_bytes()] {
+        values.extend((1..bytes.len()).step_by(3).map(|end| bytes[..end].to_vec()));
+    }
+    for damaged in 0..parts.len() {
+        let mut parts = parts.clone();
+        parts[damaged].pop();
+        values.push(stored(&parts));
+    }
+
+    for value in values {
+        put(&storage, "damaged", value.clone()).await;
+        for selector in [BY_LABEL, BY_NODE, BY_PHASE] {
+            let reply = server.get(&format!("{PODS}?{selector}")).await;
+            assert_eq!(reply.status, 500, "{selector} with {}: {}", value.escape_ascii(), reply.text());
+        }
+    }
+}
+
 /// The response to a get is the right answer: each list fails like it, or selects by the object that it returns.
 #[tokio::test]
 async fn selectors_agree_with_a_get() {
