@@ -19,13 +19,15 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 const REPLICAS: usize = 10;
 const CONCURRENT_CREATES: usize = 8;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Time in which no Deployment is completed, after which the others count as stuck.
 const STALL_MAX: Duration = Duration::from_secs(300);
+/// A server that ends each watch at once must not keep this program busy.
+const RESUME_PAUSE: Duration = Duration::from_millis(10);
 const BOUND_PODS: &str = "/api/v1/pods?fieldSelector=spec.nodeName%21%3D&watch=true";
 
 /// With the default rate limits, the first Pods would take many minutes.
@@ -70,8 +72,11 @@ impl Rollouts {
         }
 
         let mut pod_watch = JoinSet::new();
-        let shared = Arc::clone(cluster);
-        pod_watch.spawn(async move { shared.recorder.note(follow_pods(&shared).await) });
+        let mut follower = PodFollower::new(cluster);
+        pod_watch.spawn(async move {
+            let result = follower.run().await;
+            follower.cluster.recorder.note(result);
+        });
 
         let deployments = (args.nodes * args.pods_per_node).div_ceil(REPLICAS);
         let mut rollouts =
@@ -154,34 +159,62 @@ fn is_complete(deployment: &Value) -> bool {
 }
 
 /// Lets the kubelet of each Pod start it once, and stop it once.
-async fn follow_pods(cluster: &Arc<Cluster>) -> Result<(), Failure> {
-    let nodes: HashMap<_, _> =
-        (0..cluster.layout.nodes).map(|node| (cluster.layout.node_name(node), node)).collect();
-    let mut last_actions = HashMap::new();
-    let mut requests = JoinSet::new();
-    let mut version = "0".to_owned();
+struct PodFollower {
+    cluster: Arc<Cluster>,
+    nodes_by_name: HashMap<String, usize>,
+    last_actions_by_uid: HashMap<String, Action>,
+    requests: JoinSet<()>,
+    /// The resourceVersion of the last event.
+    version: String,
+}
 
-    // kube-apiserver ends a watch that falls behind a burst of changes, and expects the client to resume it.
-    loop {
-        let watch = Protobuf.get(format!("{BOUND_PODS}&resourceVersion={version}"));
-        let mut body = cluster.operator.open(&watch).await?;
+impl PodFollower {
+    fn new(cluster: &Arc<Cluster>) -> PodFollower {
+        let layout = &cluster.layout;
+        PodFollower {
+            cluster: Arc::clone(cluster),
+            nodes_by_name: (0..layout.nodes).map(|node| (layout.node_name(node), node)).collect(),
+            last_actions_by_uid: HashMap::new(),
+            requests: JoinSet::new(),
+            version: "0".to_owned(),
+        }
+    }
+
+    async fn run(&mut self) -> Result<(), Failure> {
+        // kube-apiserver ends a watch that falls behind a burst of changes, and expects the client to resume it.
+        loop {
+            self.read_one_watch().await?;
+            sleep(RESUME_PAUSE).await;
+        }
+    }
+
+    async fn read_one_watch(&mut self) -> Result<(), Failure> {
+        let watch = Protobuf.get(format!("{BOUND_PODS}&resourceVersion={}", self.version));
+        let mut body = self.cluster.operator.open(&watch).await?;
         let mut frames = Frames::new(Protobuf);
 
         while let Some(frame) = body.frame().await {
             let data = frame?.into_data().unwrap_or_default();
-            for pod in changed_pods(&mut frames, &data, &mut version)? {
-                let action = if pod.deletion_timestamp().is_some() { Action::Stop } else { Action::Start };
-                let is_new = last_actions.insert(pod.uid().to_owned(), action) != Some(action);
-                if is_new && let Some(&node) = nodes.get(pod.text_at(&["spec", "nodeName"])) {
-                    let cluster = Arc::clone(cluster);
-                    requests
-                        .spawn(async move { cluster.recorder.note(act(&cluster, node, &pod, action).await) });
-                }
+            for pod in changed_pods(&mut frames, &data, &mut self.version)? {
+                self.tell_kubelet(pod);
             }
-            while let Some(finished) = requests.try_join_next() {
+            while let Some(finished) = self.requests.try_join_next() {
                 finished.map_err(std::io::Error::other)?;
             }
         }
+        Ok(())
+    }
+
+    fn tell_kubelet(&mut self, pod: Value) {
+        let action = if pod.deletion_timestamp().is_some() { Action::Stop } else { Action::Start };
+        let last_action = self.last_actions_by_uid.insert(pod.uid().to_owned(), action);
+        if last_action == Some(action) {
+            return;
+        }
+
+        let Some(&node) = self.nodes_by_name.get(pod.text_at(&["spec", "nodeName"])) else { return };
+        let cluster = Arc::clone(&self.cluster);
+        self.requests.spawn(async move { cluster.recorder.note(act(&cluster, node, &pod, action).await) });
     }
 }
 

@@ -37,7 +37,24 @@ pub(crate) fn run_briefly() -> Outcome {
 
     program::run(benchmark("pintle-load", "large --pods=100")?.arg(&server))?;
 
-    program::run(&mut benchmark("storage-bench", "--rows=put-1,get-1 --seconds=1 --repeats=1 --only=pintle")?)
+    let flags = "--rows=put-1,get-1 --seconds=1 --repeats=1 --only=pintle";
+    program::run(&mut benchmark("storage-bench", flags)?)?;
+
+    // This one is the last, so that the others also run on a machine that lacks its programs.
+    roll_out_briefly(&server)
+}
+
+/// Runs the load in which the real scheduler and controller manager replace the Pods of one Deployment.
+fn roll_out_briefly(server: &Path) -> Outcome {
+    let Some(programs) = std::env::var_os("KUBERNETES_SERVER_BIN").filter(|directory| !directory.is_empty())
+    else {
+        let remedy =
+            "kube-scheduler and kube-controller-manager (set KUBERNETES_SERVER_BIN to their directory)";
+        return Err(Failure::Missing(remedy.to_owned()));
+    };
+
+    let flags = "equal-load --nodes=4 --pods-per-node=1 --warm-up=0 --seconds=2 --runs=1";
+    program::run(benchmark("pintle-load", flags)?.arg("--rollouts").arg(programs).arg(server))
 }
 
 /// Fails if a row has become more expensive. Unlike times, instructions depend little on the machine and its load.
