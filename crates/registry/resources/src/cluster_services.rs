@@ -99,9 +99,9 @@ impl ServicePort {
         self.namespace == "default" && self.name == "kubernetes" && self.port == 443
     }
 
-    /// Whether an EndpointSlice of its namespace belongs to the Service.
+    /// Whether an EndpointSlice of its namespace belongs to the Service. No request is sent to the addresses of a damaged one.
     pub fn owns(&self, slice: &Entry) -> bool {
-        slice.labels().get(SERVICE_NAME) == Some(self.name.as_str())
+        slice.labels().is_ok_and(|labels| labels.get(SERVICE_NAME) == Some(self.name.as_str()))
     }
 
     /// The entry for this port in the `ports` of its Service.

@@ -20,6 +20,7 @@ pub fn cache_status(error: CacheError) -> Status {
         }
         CacheError::Storage(error) => storage_status(&error),
         CacheError::Conversion(reason) => Status::unclassified(reason.to_string()),
+        damaged @ CacheError::Damaged(_) => Status::unclassified(damaged.to_string()),
         undecryptable @ CacheError::Undecryptable { .. } => Status::internal(undecryptable.to_string()),
     }
 }

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use pintle_storage::Revision;
 
+use crate::entry::Entry;
+
 /// Result of a read or watch.
 pub type Result<T> = std::result::Result<T, Error>;
 
@@ -39,4 +41,16 @@ pub enum Error {
     /// A requested object cannot be decrypted. The text of the encryption layer names its key.
     #[error("{0}")]
     Undecryptable(Arc<str>),
+    /// A selector needs a part of the object with this key that is [`Unreadable`](crate::Unreadable).
+    #[error(
+        "cannot apply the selector to {0}, because the stored object is damaged; replace or delete that object"
+    )]
+    Damaged(Arc<str>),
+}
+
+impl Error {
+    /// The error of a list whose selector has found `entry` unreadable.
+    pub fn damaged(entry: &Entry) -> Error {
+        Error::Damaged(String::from_utf8_lossy(entry.key()).into())
+    }
 }

@@ -68,4 +68,6 @@ pub enum EndReason {
     Stopped,
     /// The storage watch has been disconnected for too long. Another API server may still be connected.
     StorageLost,
+    /// The selectors need a part of an object that is [`Unreadable`](crate::Unreadable).
+    Damaged,
 }

@@ -1,14 +1,16 @@
 //! Filters of lists and watches, and the part of a label selector that the index of labels can look up.
 
-use crate::entry::Entry;
+use crate::entry::{Entry, Unreadable};
 use pintle_meta::Str;
 use pintle_meta::selector::{LabelOperator, LabelSelector};
 
-/// Selects objects, for example by a label selector. It must always return the same for the same entry. Entries that
-/// could not be decrypted, or are not objects, bypass the filter, so that the client gets an error.
+/// Selects objects, for example by a label selector. It must always return the same for the same entry.
 pub trait Filter: Send + Sync {
     /// Whether the object is selected.
-    fn matches(&self, entry: &Entry) -> bool;
+    ///
+    /// # Errors
+    /// [`Unreadable`] if the filter can't tell. That ends the list or the watch with an error.
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable>;
 
     /// Whether it reads the labels of each object. A list then prefetches them.
     fn reads_labels(&self) -> bool {
@@ -27,14 +29,15 @@ pub trait Filter: Send + Sync {
 }
 
 impl<F: Fn(&Entry) -> bool + Send + Sync> Filter for F {
-    fn matches(&self, entry: &Entry) -> bool {
-        self(entry)
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
+        Ok(self(entry))
     }
 }
 
-/// Whether the filter selects the object. One that is [opaque](Entry::is_opaque) is always selected.
-pub(crate) fn passes(filter: &dyn Filter, entry: &Entry) -> bool {
-    entry.is_opaque() || filter.matches(entry)
+/// Whether the filter selects the object. One that can't be decrypted bypasses the filter: it has no bytes to serve, so
+/// its reader gets the reason.
+pub(crate) fn passes(filter: &dyn Filter, entry: &Entry) -> Result<bool, Unreadable> {
+    if entry.value().is_err() { Ok(true) } else { filter.matches(entry) }
 }
 
 /// Labels that every selected object has. A list need not visit other objects, and their changes wake no watcher.

@@ -63,7 +63,7 @@ pub use caches::{Cache, CacheSize, Caches};
 pub use clock_map::ClockMap;
 pub use config::{Config, ResourceConfig, SeparatePrefix, Timing};
 pub use encodings::{EncodingKey, Encodings};
-pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId};
+pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId, Unreadable, selectable_text};
 pub use error::{Error, Result};
 pub use event::{Delivery, EndReason, EventFormat, EventKind, WatchEvent};
 pub use filter::{Filter, LabelHint};

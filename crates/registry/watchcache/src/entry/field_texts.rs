@@ -3,9 +3,11 @@
 //!
 //! Indexed fields are read from the stored bytes instead, by their path.
 
-use super::{Entry, json, protobuf};
+use super::{Entry, Unreadable, json, protobuf};
 use parking_lot::Mutex;
-use pintle_meta::Str;
+use pintle_meta::value::lossy_text;
+use pintle_meta::{Str, Value};
+use pintle_schema::patch::strategic::go_map_text;
 
 /// Identifies the selectable fields of a resource in one API version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,38 +79,38 @@ pub struct IndexedField {
 }
 
 impl IndexedField {
-    /// Value of the field in a stored object, "" if it is not set.
-    pub fn value(&self, entry: &Entry) -> Str {
-        self.find(entry).unwrap_or_default()
-    }
-
-    /// The same, but `None` if the field is missing from a damaged message, so that its value is unknown.
-    pub fn known_value(&self, entry: &Entry) -> Option<Str> {
-        match self.find(entry) {
-            Some(value) => Some(value),
-            None if protobuf::is_damaged_along(entry.value().ok()?, &self.protobuf) => None,
-            None => Some(Str::new()),
-        }
-    }
-
-    /// Only a protobuf message can be damaged in one place and readable in others.
-    pub(super) fn is_damaged_in(&self, entry: &Entry) -> bool {
-        !self.protobuf.is_empty() && self.known_value(entry).is_none()
-    }
-
-    fn find(&self, entry: &Entry) -> Option<Str> {
+    /// Text of the field in a stored object, "" if it is not set.
+    ///
+    /// # Errors
+    /// [`Unreadable`] if the object is damaged on the way to the field, or can't be decrypted.
+    pub fn value(&self, entry: &Entry) -> Result<Str, Unreadable> {
         entry.prefetch_fields();
-        let bytes = entry.value().ok()?;
+        let bytes = entry.value().map_err(|_| Unreadable)?;
         if !bytes.starts_with(protobuf::MAGIC) {
-            let raw = json::find(bytes, &self.json)?;
-            return json::scalar(raw).map(|text| Str::from(text.as_ref()));
+            // JSON with readable metadata is known to be valid.
+            if entry.is_opaque() && !json::is_valid_object(bytes) {
+                return Err(Unreadable);
+            }
+            return Ok(selectable_text(&json::value_at(bytes, &self.json)?));
         }
 
         if self.protobuf.is_empty() {
-            return None;
+            return Err(Unreadable);
         }
-        let found = protobuf::find(protobuf::Envelope::message(bytes)?, &self.protobuf)?;
-        std::str::from_utf8(found).ok().map(Str::from)
+        protobuf::content_at(bytes, &self.protobuf).map(lossy_text)
+    }
+}
+
+/// The text by which selectors compare the value of a field. After a change of its CRD, a field may hold any type.
+///
+/// Upstream: customresource.customResourceStrategy.selectableFields
+pub fn selectable_text(value: &Value) -> Str {
+    match value.plain() {
+        Value::Null => Str::new(),
+        Value::String(text) => text.clone(),
+        // Go reads the stored text `-0` as the integer 0.
+        Value::Float(number) if *number == 0.0 => Str::from("0"),
+        other => Str::from(go_map_text(other)),
     }
 }
 

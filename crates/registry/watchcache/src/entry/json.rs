@@ -1,8 +1,15 @@
-//! Lookups in stored JSON without decoding it. The scanner follows a path of members and skips everything else. It is
-//! lenient, because an API server wrote the bytes: it reads valid JSON, and stops at truncated text, but does not
-//! validate.
+//! Lookups in stored JSON without decoding it. The scanner follows a path of members and skips everything else. It does
+//! not validate, so it can be trusted only with a [valid object](is_valid_object).
+//!
+//! A decoder merges or replaces members that have one name, depending on the kind. No API server writes a member twice,
+//! so the scanner does not imitate that: such an object is [`Unreadable`], like an invalid one.
 
-use serde::de::IgnoredAny;
+use super::Unreadable;
+use pintle_meta::Value;
+use pintle_meta::value::parse;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use std::borrow::Cow;
 
 /// Position in a JSON text.
 pub(super) struct Scanner<'a> {
@@ -10,19 +17,30 @@ pub(super) struct Scanner<'a> {
     position: usize,
 }
 
-/// Raw value of the member at `path`, starting at the root.
-pub(super) fn find<'a>(bytes: &'a [u8], path: &[impl AsRef<str>]) -> Option<&'a [u8]> {
-    let mut value = bytes;
+/// Raw value of the member at `path`, for members that are known to occur only once. The rest of the object is not read.
+pub(super) fn find<'a>(bytes: &'a [u8], path: &[&str]) -> Option<&'a [u8]> {
+    path.iter().try_fold(bytes, |object, name| values_named(object, name).next())
+}
+
+/// Value of the member at `path`. It is null if the member is missing.
+pub(super) fn value_at(bytes: &[u8], path: &[impl AsRef<str>]) -> Result<Value, Unreadable> {
+    let mut raw = bytes;
     for name in path {
-        let mut members = Scanner::members(value)?;
-        value = loop {
-            let (key, found) = members.next_member()?;
-            if key_is(key, name.as_ref()) {
-                break found;
-            }
-        };
+        let mut values = values_named(raw, name.as_ref());
+        let Some(first) = values.next() else { return Ok(Value::Null) };
+        if values.next().is_some() {
+            return Err(Unreadable);
+        }
+        raw = first;
     }
-    Some(value)
+    parse(raw).map_err(|_| Unreadable)
+}
+
+/// Raw values of the members with this name. There are none if `object` is not an object.
+fn values_named<'a>(object: &'a [u8], name: &str) -> impl Iterator<Item = &'a [u8]> {
+    let mut scanner = Scanner::members(object);
+    let members = std::iter::from_fn(move || scanner.as_mut()?.next_member());
+    members.filter(move |(key, _)| key_is(key, name)).map(|(_, value)| value)
 }
 
 /// Other writers to storage may escape any character of a key.
@@ -30,31 +48,43 @@ fn key_is(raw: &[u8], name: &str) -> bool {
     if raw.contains(&b'\\') { text(raw).as_deref() == Some(name) } else { raw == name.as_bytes() }
 }
 
-/// Whether the text is a valid object. The scanner can be trusted only then.
-pub(super) fn is_valid_object(bytes: &[u8]) -> bool {
-    bytes.trim_ascii_start().starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(bytes).is_ok()
-}
-
-/// Text of a scalar: an unescaped string, or the raw number or boolean. `None` for null, objects and arrays.
-pub(super) fn scalar(raw: &[u8]) -> Option<std::borrow::Cow<'_, str>> {
-    match raw.first()? {
-        b'"' => text(raw.get(1..raw.len().checked_sub(1)?)?),
-        b'{' | b'[' | b'n' => None,
-        _ => std::str::from_utf8(raw).ok().map(Into::into),
+/// Whether the text is a valid object, in which the metadata, its labels and its UID occur at most once.
+pub(super) fn has_readable_metadata(bytes: &[u8]) -> bool {
+    // A derived `Deserialize` rejects a second member with the name of a field.
+    #[derive(Deserialize)]
+    struct Object {
+        #[serde(rename = "metadata")]
+        _metadata: Option<Metadata>,
     }
+    #[derive(Deserialize)]
+    struct Metadata {
+        #[serde(rename = "labels")]
+        _labels: Option<IgnoredAny>,
+        #[serde(rename = "uid")]
+        _uid: Option<IgnoredAny>,
+    }
+
+    is_object_of::<Object>(bytes)
 }
 
-/// Unescaped content of a string, given without its quotes.
-pub(super) fn text(raw: &[u8]) -> Option<std::borrow::Cow<'_, str>> {
-    if !raw.contains(&b'\\') {
-        return std::str::from_utf8(raw).ok().map(Into::into);
+pub(super) fn is_valid_object(bytes: &[u8]) -> bool {
+    is_object_of::<IgnoredAny>(bytes)
+}
+
+fn is_object_of<T: DeserializeOwned>(bytes: &[u8]) -> bool {
+    bytes.trim_ascii_start().starts_with(b"{") && serde_json::from_slice::<T>(bytes).is_ok()
+}
+
+/// Content of a string, given without its quotes, as the decoder reads it.
+pub(super) fn text(raw: &[u8]) -> Option<Cow<'_, str>> {
+    if !raw.contains(&b'\\')
+        && let Ok(text) = std::str::from_utf8(raw)
+    {
+        return Some(text.into());
     }
 
     let quoted = [b"\"", raw, b"\""].concat();
-    match pintle_meta::value::parse(&quoted) {
-        Ok(pintle_meta::Value::String(text)) => Some(text.as_str().to_owned().into()),
-        _ => None,
-    }
+    Some(parse(&quoted).ok()?.as_str()?.to_owned().into())
 }
 
 impl<'a> Scanner<'a> {
@@ -165,11 +195,11 @@ mod tests {
     }
 
     #[test]
-    fn scalar_returns_text() {
-        assert_eq!(scalar(br#""d\u0065""#).as_deref(), Some("de"));
-        assert_eq!(scalar(b"true").as_deref(), Some("true"));
-        assert_eq!(scalar(b"null"), None);
-        assert_eq!(scalar(b"{}"), None);
+    fn value_is_decoded_unless_its_member_is_repeated() {
+        assert_eq!(value_at(OBJECT, &["a", "c"]), Ok(Value::from("de")));
+        assert_eq!(value_at(OBJECT, &["t"]), Ok(Value::Bool(true)));
+        assert_eq!(value_at(OBJECT, &["z", "x"]), Ok(Value::Null));
+        assert_eq!(value_at(br#"{"a":{"b":1},"a":{}}"#, &["a", "b"]), Err(Unreadable));
     }
 
     #[test]

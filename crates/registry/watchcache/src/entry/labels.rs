@@ -3,6 +3,7 @@
 use super::{json, protobuf};
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
+use pintle_meta::value::lossy_text;
 use pintle_schema::protobuf::wire::{FieldContent, Fields};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
@@ -16,7 +17,7 @@ const KEY: u32 = 1;
 const VALUE: u32 = 2;
 
 /// Labels of an object, sorted by key.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Labels<'a>(pub(super) Option<&'a LabelSet>);
 
 impl<'a> Labels<'a> {
@@ -44,14 +45,32 @@ impl<'a> Labels<'a> {
 /// The key and the value of a label. They may be no UTF-8.
 type StoredLabel<'a> = (&'a [u8], &'a [u8]);
 
-/// Whether the value is so damaged that [`scan`] may miss labels.
-pub(super) fn are_unreadable(bytes: &[u8]) -> bool {
+/// Whether [`scan`] finds the labels that a decoder would find.
+pub(super) fn are_readable(bytes: &[u8]) -> bool {
     if !bytes.starts_with(protobuf::MAGIC) {
-        return !json::is_valid_object(bytes);
+        return json::has_readable_metadata(bytes);
     }
-    [KEY, VALUE]
-        .into_iter()
-        .any(|part| protobuf::is_damaged_along(bytes, &[protobuf::METADATA, LABELS, part]))
+    protobuf::content_at(bytes, &[protobuf::METADATA]).is_ok_and(has_valid_labels_in_a_row)
+}
+
+/// Encoders write the entries of a map one after the other, so [`in_protobuf`] stops at the next field.
+fn has_valid_labels_in_a_row(metadata: &[u8]) -> bool {
+    let mut has_labels = false;
+    let mut is_after_labels = false;
+    for field in Fields::new(metadata) {
+        match field {
+            Ok((LABELS, FieldContent::Bytes(entry))) if !is_after_labels && is_valid_entry(entry) => {
+                has_labels = true;
+            }
+            Ok((LABELS, _)) | Err(_) => return false,
+            Ok(_) => is_after_labels = has_labels,
+        }
+    }
+    true
+}
+
+fn is_valid_entry(entry: &[u8]) -> bool {
+    Fields::new(entry).all(|field| matches!(field, Ok((KEY | VALUE, FieldContent::Bytes(_)))))
 }
 
 /// Finds the labels. `None` if there are none, or if they are invalid.
@@ -80,7 +99,6 @@ fn in_protobuf(bytes: &[u8]) -> Option<Arc<LabelSet>> {
         if let (LABELS, FieldContent::Bytes(entry)) = field {
             labels.push(key_and_value(entry));
         } else if !labels.is_empty() {
-            // Encoders write the entries of a map one after the other.
             break;
         }
     }
@@ -99,10 +117,6 @@ fn key_and_value(entry: &[u8]) -> StoredLabel<'_> {
         }
     }
     (key, value)
-}
-
-fn text(bytes: &[u8]) -> &str {
-    std::str::from_utf8(bytes).unwrap_or_default()
 }
 
 /// Number of slots for label sets that can be shared.
@@ -132,7 +146,7 @@ impl LabelSet {
         let bytes = labels.iter().map(|(key, value)| key.len() + value.len()).sum();
         let mut set = LabelSet { text: String::with_capacity(bytes), ends: Vec::with_capacity(labels.len()) };
         for (key, value) in labels {
-            set.push(text(key), text(value));
+            set.push(&lossy_text(key), &lossy_text(value));
         }
         set.sorted()
     }
@@ -270,8 +284,7 @@ mod tests {
         let pod = pod.unwrap();
 
         assert_eq!(scanned(&pod), owned(&[("a", "1"), ("b", "")]));
-        let raw = protobuf::Envelope::message(&pod).unwrap();
-        assert_eq!(protobuf::find(raw, &[2, 10]), Some(&b"node-1"[..]));
+        assert_eq!(protobuf::content_at(&pod, &[2, 10]), Ok(&b"node-1"[..]));
     }
 
     #[test]

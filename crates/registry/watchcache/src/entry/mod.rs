@@ -9,7 +9,7 @@ mod json;
 mod labels;
 mod protobuf;
 
-pub use field_texts::{IndexedField, SelectableFieldsId};
+pub use field_texts::{IndexedField, SelectableFieldsId, selectable_text};
 pub use labels::Labels;
 
 use bytes::Bytes;
@@ -37,6 +37,11 @@ const LABEL_LINES: usize = 6;
 
 /// Lines at the end of a value that mostly hold its spec and its status. The managed fields come before them.
 const TAIL_LINES: usize = 16;
+
+/// A scan can't tell what a decoder would find in a part of an object: the bytes are damaged there, are in a form that no
+/// API server writes, or can't be decrypted. A reader that needs this part fails. It never assumes a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Unreadable;
 
 /// Stored bytes of one object at one revision.
 #[derive(Debug)]
@@ -72,7 +77,7 @@ enum Content {
 impl Content {
     fn is_opaque(&self) -> bool {
         let Content::Bytes(bytes) = self else { return true };
-        labels::are_unreadable(bytes)
+        !labels::are_readable(bytes)
     }
 }
 
@@ -100,20 +105,13 @@ fn next_id() -> u64 {
 
 impl Entry {
     /// Creates an entry that is kept in the cache. `key` is the key of `kv`, if another entry has it already.
-    /// `fields` are the indexed fields of its resource.
     pub(crate) fn cached(
         kv: KeyValue,
         key: Option<Arc<[u8]>>,
         prefix: usize,
         buffers: ValueBuffers,
-        fields: &[IndexedField],
     ) -> Arc<Entry> {
-        let mut entry = Entry::new(next_id(), kv, key, prefix, buffers);
-        // Readers rely on the index of the first field. A Pod whose node can't be read would look deleted to its kubelet.
-        if fields.first().is_some_and(|field| field.is_damaged_in(&entry)) {
-            entry.is_opaque = true;
-        }
-        Arc::new(entry)
+        Arc::new(Entry::new(next_id(), kv, key, prefix, buffers))
     }
 
     /// Creates an entry for a single response.
@@ -229,10 +227,17 @@ impl Entry {
         }
     }
 
-    /// Whether the labels or the first indexed field are unknown: the value can't be decrypted, is neither JSON nor
-    /// protobuf, or is damaged there. Every selector selects such an object, so that its readers get an error instead of missing it.
+    /// Whether the metadata is [`Unreadable`]. No index of labels finds such an object.
     pub(crate) fn is_opaque(&self) -> bool {
         self.is_opaque
+    }
+
+    /// Checks that the labels and the [UID](Self::uid) can be found without decoding.
+    ///
+    /// # Errors
+    /// [`Unreadable`]
+    pub fn check_metadata(&self) -> Result<(), Unreadable> {
+        if self.is_opaque { Err(Unreadable) } else { Ok(()) }
     }
 
     pub(crate) fn is_loaded(&self) -> bool {
@@ -270,11 +275,14 @@ impl Entry {
         (namespace, name)
     }
 
-    /// Labels of the object, read on first use. Empty if the bytes are neither JSON nor built-in protobuf, or are
-    /// truncated.
-    pub fn labels(&self) -> Labels<'_> {
+    /// Labels of the object, read on first use.
+    ///
+    /// # Errors
+    /// [`Unreadable`]
+    pub fn labels(&self) -> Result<Labels<'_>, Unreadable> {
+        self.check_metadata()?;
         let labels = self.derived.labels.get_or_init(|| labels::scan(self.value().ok()?));
-        Labels(labels.as_deref())
+        Ok(Labels(labels.as_deref()))
     }
 
     /// Whether the value can be served as it is stored, as far as readers have found out.

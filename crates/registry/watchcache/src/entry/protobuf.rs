@@ -1,8 +1,12 @@
 //! Lookups in stored protobuf without decoding it. The scan skips all fields that are not on the path.
+//!
+//! A decoder merges the fields that have one number. No API server writes a field twice, so the scan does not imitate
+//! that: such a message is [`Unreadable`], like an invalid one.
 
+use super::Unreadable;
+pub(super) use pintle_schema::protobuf::MAGIC;
 pub(super) use pintle_schema::protobuf::wire::find;
 use pintle_schema::protobuf::wire::{FieldContent, Fields};
-pub(super) use pintle_schema::protobuf::{Envelope, MAGIC};
 
 /// Field number of the message in an envelope.
 const RAW: u32 = 2;
@@ -10,37 +14,32 @@ const RAW: u32 = 2;
 /// Field number of ObjectMeta in every built-in kind.
 pub(super) const METADATA: u32 = 1;
 
-/// The metadata of a stored object. It comes first, so the rest of the object is not touched.
+/// The content of the length-delimited field at `path` in a stored object. It is empty if the field is not set.
+pub(super) fn content_at<'a>(stored: &'a [u8], path: &[u32]) -> Result<&'a [u8], Unreadable> {
+    let envelope = stored.strip_prefix(MAGIC).filter(|envelope| !envelope.is_empty()).ok_or(Unreadable)?;
+    let mut content = only(envelope, RAW)?;
+    for number in path {
+        content = only(content, *number)?;
+    }
+    Ok(content)
+}
+
+fn only(message: &[u8], wanted: u32) -> Result<&[u8], Unreadable> {
+    let mut found = None;
+    for field in Fields::new(message) {
+        match field {
+            Ok((number, _)) if number != wanted => {}
+            Ok((_, FieldContent::Bytes(content))) if found.is_none() => found = Some(content),
+            _ => return Err(Unreadable),
+        }
+    }
+    Ok(found.unwrap_or_default())
+}
+
+/// The metadata of a stored object that is known to have it only once. The rest of the object is not touched.
 pub(super) fn metadata(stored: &[u8]) -> Option<&[u8]> {
     let message = first(stored.strip_prefix(MAGIC)?, RAW)?;
     first(message, METADATA)
-}
-
-/// Whether a stored object is protobuf, and its envelope or a message on the way to the string at `path` is invalid. Such
-/// an object can't be decoded.
-pub(super) fn is_damaged_along(stored: &[u8], path: &[u32]) -> bool {
-    if !stored.starts_with(MAGIC) {
-        return false;
-    }
-    match Envelope::read(stored) {
-        Ok(envelope) => is_invalid_along(envelope.raw, path),
-        Err(_) => true,
-    }
-}
-
-fn is_invalid_along(message: &[u8], path: &[u32]) -> bool {
-    let Some((wanted, rest)) = path.split_first() else { return false };
-    for field in Fields::new(message) {
-        let is_invalid = match field {
-            Ok((number, _)) if number != *wanted => false,
-            Ok((_, FieldContent::Bytes(inner))) => is_invalid_along(inner, rest),
-            Ok(_) | Err(_) => true,
-        };
-        if is_invalid {
-            return true;
-        }
-    }
-    false
 }
 
 /// The content of the first length-delimited field with this number. The search ends at truncated bytes.

@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 use super::list::ListRequest;
 use super::view::ResourceView;
-use crate::entry::Entry;
-use crate::error::Result;
+use crate::entry::{Entry, Unreadable};
+use crate::error::{Error, Result};
 use crate::filter::{Filter, passes};
 use crate::freshness::Freshness;
 use crate::resource::{RevocableSnapshot, Snapshot, starting_at, undecryptable};
@@ -189,7 +189,7 @@ impl ListReader {
     ///
     /// # Errors
     /// [`Expired`](crate::Error::Expired) if the revision is compacted before the end,
-    /// [`Undecryptable`](crate::Error::Undecryptable), and those of storage and of the converter.
+    /// [`Undecryptable`](crate::Error::Undecryptable), [`Damaged`](crate::Error::Damaged), and those of storage and of the converter.
     pub async fn next(&mut self) -> Result<Option<Arc<Entry>>> {
         let next = self.next_with_unreadable().await?;
         match next.as_ref().and_then(|entry| undecryptable(entry)) {
@@ -207,9 +207,8 @@ impl ListReader {
             }
             self.converted = self.converted.saturating_sub(1);
 
-            let filter = if self.is_filtered { None } else { self.filter.as_deref() };
             match self.batch.pop_front() {
-                Some(entry) if filter.is_none_or(|filter| passes(filter, &entry)) => {
+                Some(entry) if self.is_selected(&entry)? => {
                     self.returned += 1;
                     return Ok(Some(entry));
                 }
@@ -217,6 +216,14 @@ impl ListReader {
                 None if self.rest.is_none() => return Ok(None),
                 None => self.fill().await?,
             }
+        }
+    }
+
+    /// Whether an object of the batch belongs to the list.
+    fn is_selected(&self, entry: &Entry) -> Result<bool> {
+        match self.filter.as_deref() {
+            Some(filter) if !self.is_filtered => passes(filter, entry).map_err(|_| Error::damaged(entry)),
+            _ => Ok(true),
         }
     }
 
@@ -364,7 +371,10 @@ impl ListReader {
         let Source::Cache(list) = &self.source else { return false };
         let Some(list) = list.get() else { return false };
 
-        let (selected, next) = select_batch(list.within(rest).fuse(), filter);
+        let Ok((selected, next)) = select_batch(list.within(rest).fuse(), filter) else {
+            // The list fails only when its reader reaches the damaged object, which may be on a later page.
+            return self.fill_from_cache(None);
+        };
 
         // In a loop of its own, so that the cache misses of the entries overlap.
         for entry in &selected {
@@ -422,15 +432,17 @@ impl ListReader {
     }
 }
 
-/// Returns a batch of the objects that `filter` selects, and the first object that it has not seen.
+/// Some objects that a filter selects, and the first object that it has not seen.
+type Batch<'a> = (Vec<&'a Arc<Entry>>, Option<&'a Arc<Entry>>);
+
 fn select_batch<'a>(
     mut entries: impl FusedIterator<Item = &'a Arc<Entry>>,
     filter: Option<&dyn Filter>,
-) -> (Vec<&'a Arc<Entry>>, Option<&'a Arc<Entry>>) {
+) -> std::result::Result<Batch<'a>, Unreadable> {
     let mut selected = Vec::with_capacity(CACHE_BATCH);
     let Some(filter) = filter else {
         selected.extend(entries.by_ref().take(CACHE_BATCH));
-        return (selected, entries.next());
+        return Ok((selected, entries.next()));
     };
 
     let mut candidates = Vec::with_capacity(CACHE_BATCH);
@@ -445,16 +457,16 @@ fn select_batch<'a>(
 
         let mut unseen = candidates.iter().copied();
         while let Some(entry) = unseen.next() {
-            if passes(filter, entry) {
+            if passes(filter, entry)? {
                 selected.push(entry);
             }
             // A filter that takes long spends the budget of the task.
             if !has_budget_remaining() {
-                return (selected, unseen.chain(entries).next());
+                return Ok((selected, unseen.chain(entries).next()));
             }
         }
     }
-    (selected, entries.next())
+    Ok((selected, entries.next()))
 }
 
 impl std::fmt::Debug for ListReader {

@@ -7,7 +7,7 @@ use pintle_storage::Revision;
 use tokio::time::Instant;
 
 use super::group_key::GroupKey;
-use crate::entry::{Entry, IndexedField};
+use crate::entry::{Entry, IndexedField, Unreadable};
 use crate::event::EventKind;
 
 /// Estimated size of a change without its entries, and with its part of the index of changes.
@@ -54,8 +54,8 @@ impl Selected {
 /// Value of an indexed field before and after the change; `None` if the object did not exist.
 #[derive(Debug)]
 pub(crate) struct FieldValues {
-    pub(crate) previous: Option<Str>,
-    pub(crate) current: Option<Str>,
+    pub(crate) previous: Option<Result<Str, Unreadable>>,
+    pub(crate) current: Option<Result<Str, Unreadable>>,
 }
 
 impl Change {
@@ -103,10 +103,10 @@ impl Change {
         &key[key.len() - self.name_length..]
     }
 
-    /// Whether the new value is [opaque](Entry::is_opaque), so that the change concerns the watchers of all
-    /// values of a field. Otherwise the object would look deleted to some.
-    pub(crate) fn is_opaque(&self) -> bool {
-        self.current.as_deref().is_some_and(Entry::is_opaque)
+    /// Whether an indexed field is unreadable before or after the change. The change then concerns the watchers of all values.
+    pub(super) fn has_unreadable_field(&self, indexed: &[IndexedField]) -> bool {
+        let mut values = self.fields(indexed).iter().flat_map(|values| [&values.previous, &values.current]);
+        values.any(|value| matches!(value, Some(Err(Unreadable))))
     }
 
     /// Values of the indexed fields, read on first use. `indexed` must be the same in every call for one change.
@@ -126,11 +126,11 @@ impl Change {
     /// Visits the key of each value that an indexed field has before or after the change.
     pub(super) fn each_field_key(&self, indexed: &[IndexedField], mut visit: impl FnMut(GroupKey)) {
         for (position, values) in self.fields(indexed).iter().enumerate() {
-            if let Some(current) = &values.current {
+            if let Some(Ok(current)) = &values.current {
                 visit(GroupKey::field(position, current));
             }
             // The watchers of the old value get the change as a deletion.
-            if let Some(previous) = &values.previous
+            if let Some(Ok(previous)) = &values.previous
                 && values.previous != values.current
             {
                 visit(GroupKey::field(position, previous));

@@ -31,7 +31,7 @@ impl ChangeIndex {
 }
 
 fn each_key(change: &Change, fields: &[IndexedField], mut visit: impl FnMut(GroupKey)) {
-    if change.is_opaque() {
+    if change.has_unreadable_field(fields) {
         return visit(GroupKey::ALL);
     }
 

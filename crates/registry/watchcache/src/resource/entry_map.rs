@@ -2,7 +2,7 @@
 //! changed entry. So a reader with a clone sees one revision, and blocks no writer.
 
 use super::label_index::{LabelIndex, LabelIndexStats, LabelLookup};
-use crate::entry::{Entry, IndexedField};
+use crate::entry::{Entry, IndexedField, Unreadable};
 use crate::filter::{Filter, LabelHint};
 use imbl::{HashMap, OrdMap, OrdSet};
 use pintle_meta::Str;
@@ -109,11 +109,8 @@ impl EntryMap {
                 continue;
             }
 
-            // An entry whose field can't be read is indexed as empty. The filter has to see it.
-            let allowed: Vec<_> = keys
-                .iter()
-                .filter(|(value, _)| value.is_empty() || filter.allows_field(&field.name, value))
-                .collect();
+            let allowed: Vec<_> =
+                keys.iter().filter(|(value, _)| filter.allows_field(&field.name, value)).collect();
             let entries: usize = allowed.iter().map(|(_, keys)| keys.len()).sum();
             if entries < self.len() / 2 {
                 return Some((position, allowed.into_iter().map(|(value, _)| value.clone()).collect()));
@@ -176,6 +173,11 @@ impl EntryMap {
         self.unreadable
     }
 
+    /// Whether the indexes of fields lack an entry, because one of these fields is [`Unreadable`].
+    pub(super) fn has_unreadable_field(&self) -> bool {
+        self.index.unreadable > 0
+    }
+
     /// Number of entries whose values have not been loaded.
     pub(crate) fn not_loaded(&self) -> usize {
         self.not_loaded
@@ -189,11 +191,13 @@ struct FieldIndex {
     fields: Arc<[IndexedField]>,
     /// One map per field.
     keys: Vec<HashMap<Str, OrdSet<Arc<[u8]>>>>,
+    /// Number of values that can't be read, over all fields. Their keys are in no map.
+    unreadable: usize,
 }
 
 impl FieldIndex {
     fn new(fields: Arc<[IndexedField]>) -> FieldIndex {
-        FieldIndex { keys: vec![HashMap::new(); fields.len()], fields }
+        FieldIndex { keys: vec![HashMap::new(); fields.len()], fields, unreadable: 0 }
     }
 
     fn fields(&self) -> &Arc<[IndexedField]> {
@@ -209,11 +213,17 @@ impl FieldIndex {
                 continue;
             }
 
-            if let Some((value, entry)) = old.zip(before) {
-                remove(keys, &value, entry.key());
+            match old.zip(before) {
+                Some((Ok(value), entry)) => remove(keys, &value, entry.key()),
+                Some((Err(Unreadable), _)) => self.unreadable -= 1,
+                None => {}
             }
-            if let Some((value, entry)) = new.zip(after) {
-                keys.entry(value).or_default().insert(Arc::clone(entry.shared_key()));
+            match new.zip(after) {
+                Some((Ok(value), entry)) => {
+                    _ = keys.entry(value).or_default().insert(Arc::clone(entry.shared_key()))
+                }
+                Some((Err(Unreadable), _)) => self.unreadable += 1,
+                None => {}
             }
         }
     }

@@ -77,18 +77,21 @@ impl Horizons {
         self.note(GroupKey::name(change.name()), horizon);
         self.note(GroupKey::object(change.namespace(), change.name()), horizon);
         change.each_field_key(fields, |key| self.note(key, horizon));
+        if change.has_unreadable_field(fields) {
+            self.tables[Index::Field as usize].note_all(horizon);
+        }
 
         for entry in change.previous.iter().chain(&change.current) {
-            // Every selector selects it.
-            if entry.is_opaque() {
-                self.tables[Index::Field as usize].note_all(horizon);
+            // Unknown labels may be those of any watcher.
+            let Ok(labels) = entry.labels() else {
                 self.tables[Index::Label as usize].note_all(horizon);
-            }
+                continue;
+            };
 
-            if entry.labels().is_empty() {
+            if labels.is_empty() {
                 self.note(GroupKey::unlabeled(), horizon);
             }
-            for (key, value) in entry.labels().iter() {
+            for (key, value) in labels.iter() {
                 self.note(label_value(key, value), horizon);
                 self.note(GroupKey::any_value_of_label(key), horizon);
             }

@@ -289,11 +289,12 @@ impl LabelIndex {
 impl IndexedLabel {
     /// The value under which an object is in this index, if it belongs there.
     fn value_of(&self, entry: &Entry) -> Option<ValueHash> {
+        let labels = entry.labels().ok()?;
         if self.name == UNLABELED {
-            return if entry.labels().is_empty() { Some(ValueHash::ANY) } else { None };
+            return if labels.is_empty() { Some(ValueHash::ANY) } else { None };
         }
 
-        entry.labels().get(&self.name).map(|value| match self.question {
+        labels.get(&self.name).map(|value| match self.question {
             Question::Value => ValueHash::of(value),
             Question::Presence => ValueHash::ANY,
         })

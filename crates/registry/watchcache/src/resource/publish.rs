@@ -73,8 +73,7 @@ impl ResourceCache {
         let revision = event.revision();
         state.applied = revision;
 
-        let new_entry =
-            |kv| Entry::cached(kv, None, self.prefix.len(), self.retention.buffers, state.map.fields());
+        let new_entry = |kv| Entry::cached(kv, None, self.prefix.len(), self.retention.buffers);
         match change_of(event, new_entry) {
             Some(change) => state.append(change, woken),
             None => state.reset_ring(revision, woken),
@@ -84,7 +83,7 @@ impl ResourceCache {
     /// Creates the entry of a new value. It shares its key with the previous entry.
     fn entry(&self, state: &State, kv: KeyValue) -> Arc<Entry> {
         let key = state.map.get(&kv.key).map(|previous| Arc::clone(previous.shared_key()));
-        Entry::cached(kv, key, self.prefix.len(), self.retention.buffers, state.map.fields())
+        Entry::cached(kv, key, self.prefix.len(), self.retention.buffers)
     }
 
     /// Adds an entry, without its value if the memory limit is exceeded. Returns the replaced entry.

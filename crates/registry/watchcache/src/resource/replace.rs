@@ -70,14 +70,14 @@ impl ResourceCache {
             Some(old) if old.mod_revision() == kv.mod_revision && old.is_loaded() => Arc::clone(old),
             old => {
                 let key = old.map(|old| Arc::clone(old.shared_key()));
-                self.listed_entry(kv, key, old_map)
+                self.listed_entry(kv, key)
             }
         }
     }
 
-    /// Creates an entry for `map` from a value that has a buffer of its own.
-    fn listed_entry(&self, kv: KeyValue, key: Option<Arc<[u8]>>, map: &EntryMap) -> Arc<Entry> {
-        Entry::cached(kv, key, self.prefix.len(), ValueBuffers::Shared, map.fields())
+    /// Creates an entry from a value that has a buffer of its own.
+    fn listed_entry(&self, kv: KeyValue, key: Option<Arc<[u8]>>) -> Arc<Entry> {
+        Entry::cached(kv, key, self.prefix.len(), ValueBuffers::Shared)
     }
 
     /// Converts past events to changes, and returns the revision above which they are complete. That is the revision of
@@ -105,7 +105,7 @@ impl ResourceCache {
                 }
 
                 let key = listed.map(|listed| Arc::clone(listed.shared_key()));
-                let entry = self.listed_entry(kv.clone(), key, loaded);
+                let entry = self.listed_entry(kv.clone(), key);
                 last.insert(kv.key, Arc::clone(&entry));
                 entry
             });
@@ -173,7 +173,7 @@ impl ResourceCache {
                 };
                 if let Some(existing) = state.map.get(&kv.key).filter(lacks_this_value) {
                     let key = Arc::clone(existing.shared_key());
-                    state.map.insert(self.listed_entry(kv, Some(key), &state.map));
+                    state.map.insert(self.listed_entry(kv, Some(key)));
                 }
             }
 
@@ -274,7 +274,7 @@ impl ResourceCache {
                 let Some(cached) = state.map.get(&kv.key) else { continue };
                 if cached.value().is_err() && cached.mod_revision() == kv.mod_revision {
                     let key = Arc::clone(cached.shared_key());
-                    state.map.insert(self.listed_entry(kv, Some(key), &state.map));
+                    state.map.insert(self.listed_entry(kv, Some(key)));
                     replaced += 1;
                 }
             }

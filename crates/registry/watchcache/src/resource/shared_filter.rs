@@ -10,7 +10,7 @@ use pintle_meta::Str;
 
 use super::change::{Change, Selected};
 use super::ring::Seq;
-use crate::entry::Entry;
+use crate::entry::{Entry, Unreadable};
 use crate::filter::{Filter, LabelHint, passes};
 
 /// Number of recent changes whose results a filter remembers.
@@ -71,20 +71,21 @@ impl SharedFilter {
     }
 
     /// Applies the filter to the change with this number, unless the result is remembered.
-    pub(crate) fn select(&self, seq: Seq, change: &Change) -> Selected {
+    pub(crate) fn select(&self, seq: Seq, change: &Change) -> Result<Selected, Unreadable> {
         if let Some(selected) = self.known(seq) {
-            return selected;
+            return Ok(selected);
         }
 
-        let is_selected =
-            |entry: &Option<Arc<Entry>>| entry.as_ref().is_some_and(|entry| passes(&*self.filter, entry));
+        let is_selected = |entry: &Option<Arc<Entry>>| {
+            entry.as_ref().map_or(Ok(false), |entry| passes(&*self.filter, entry))
+        };
         let selected =
-            Selected { previous: is_selected(&change.previous), current: is_selected(&change.current) };
+            Selected { previous: is_selected(&change.previous)?, current: is_selected(&change.current)? };
 
         let previous = if selected.previous { PREVIOUS } else { 0 };
         let current = if selected.current { CURRENT } else { 0 };
         self.result(seq).store(seq << SEQ_SHIFT | KNOWN | previous | current, Ordering::Relaxed);
-        selected
+        Ok(selected)
     }
 
     fn result(&self, seq: Seq) -> &AtomicU64 {

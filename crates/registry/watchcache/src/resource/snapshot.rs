@@ -138,10 +138,14 @@ impl Snapshot {
     /// an index shows to be rejected, and includes those whose labels and fields are unknown.
     pub(crate) fn for_filter(mut self, filter: Option<&dyn Filter>, hint: Option<&LabelHint>) -> Snapshot {
         let Entries::Map(map, lookup) = &mut self.entries else { return self };
-        if map.unreadable() > 0 {
-            // Every filter selects an opaque object, but no index finds it.
+        // An index lacks the objects that it can't read, and the filter has to see those.
+        let hint = hint.filter(|_| map.unreadable() == 0);
+        let filter = filter.filter(|_| !map.has_unreadable_field());
+        if map.has_unreadable_field() {
             *lookup = None;
-        } else if lookup.is_none() {
+        }
+
+        if lookup.is_none() {
             let by_labels = hint.and_then(|hint| map.label_lookup(hint, &self.range));
             *lookup = by_labels.map(IndexLookup::Labels).or_else(|| {
                 let (field, values) = map.allowed_values(filter?)?;

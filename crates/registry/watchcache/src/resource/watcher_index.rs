@@ -150,7 +150,7 @@ impl WatcherIndex {
     }
 
     fn each_field_key(&self, change: &Change, fields: &[IndexedField], visit: impl FnMut(GroupKey)) {
-        if change.is_opaque() {
+        if change.has_unreadable_field(fields) {
             self.each_key(Index::Field, visit);
         } else {
             change.each_field_key(fields, visit);
@@ -159,13 +159,9 @@ impl WatcherIndex {
 
     fn each_label_key(&self, change: &Change, mut visit: impl FnMut(GroupKey)) {
         for entry in change.current.iter().chain(&change.previous) {
-            // Every filter selects it.
-            if entry.is_opaque() {
-                self.each_key(Index::Label, visit);
-                return;
-            }
-
-            for (key, value) in entry.labels().iter() {
+            // Unknown labels may be those of any watcher.
+            let Ok(labels) = entry.labels() else { return self.each_key(Index::Label, visit) };
+            for (key, value) in labels.iter() {
                 visit(GroupKey::label(b"", key, value));
                 visit(GroupKey::label(change.namespace(), key, value));
             }

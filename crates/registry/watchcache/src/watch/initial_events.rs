@@ -8,10 +8,10 @@ use futures_util::stream::BoxStream;
 use pintle_storage::Revision;
 
 use super::request::WatchScope;
-use crate::entry::{Entry, IndexedField};
+use crate::entry::{Entry, IndexedField, Unreadable};
 use crate::error::{Error, Result};
 use crate::event::{Delivery, EndReason, EventKind, WatchEvent};
-use crate::filter::{Filter, LabelHint, passes};
+use crate::filter::{Filter, LabelHint};
 
 /// Initial events of a watch.
 pub(crate) struct InitialEvents {
@@ -40,6 +40,7 @@ impl InitialEvents {
             }
             None => Delivery::InitialEventsEnd(self.revision),
             Some(Err(Error::Expired { .. })) => Delivery::Ended(EndReason::Expired),
+            Some(Err(Error::Damaged(_))) => Delivery::Ended(EndReason::Damaged),
             Some(Err(error)) => {
                 tracing::debug!(%error, "watch ended: its initial events could not be read from storage");
                 Delivery::Ended(EndReason::StorageLost)
@@ -56,18 +57,17 @@ pub(crate) struct InitialEventsFilter {
 }
 
 impl Filter for InitialEventsFilter {
-    fn matches(&self, entry: &Entry) -> bool {
+    fn matches(&self, entry: &Entry) -> std::result::Result<bool, Unreadable> {
         if !self.scope.matches_key(entry) {
-            return false;
+            return Ok(false);
         }
         if let Some((field, value)) = self.scope.field_of(&self.fields)
-            && !entry.is_opaque()
-            && self.fields[field].value(entry) != *value
+            && self.fields[field].value(entry)? != *value
         {
-            return false;
+            return Ok(false);
         }
 
-        self.filter.as_deref().is_none_or(|filter| passes(filter, entry))
+        self.filter.as_deref().map_or(Ok(true), |filter| filter.matches(entry))
     }
 
     fn allows_field(&self, name: &str, value: &str) -> bool {

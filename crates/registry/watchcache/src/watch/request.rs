@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pintle_meta::Str;
 use pintle_storage::{KeyRange, Revision};
 
-use crate::entry::{Entry, IndexedField};
+use crate::entry::{Entry, IndexedField, Unreadable};
 use crate::filter::{Filter, LabelHint};
 use crate::freshness::Freshness;
 use crate::resource::{Change, GroupKey, Horizon, Selected, State};
@@ -166,22 +166,34 @@ impl WatchScope {
 
     /// Whether the object was in scope before a change, and is after it. `field` is the position of the scope's field
     /// among the indexed `fields`.
-    pub(crate) fn select(&self, change: &Change, field: Option<usize>, fields: &[IndexedField]) -> Selected {
+    pub(crate) fn select(
+        &self,
+        change: &Change,
+        field: Option<usize>,
+        fields: &[IndexedField],
+    ) -> Result<Selected, Unreadable> {
         let matches_key =
             self.namespace.as_ref().is_none_or(|namespace| namespace.as_bytes() == change.namespace())
                 && self.name.as_ref().is_none_or(|name| name.as_bytes() == change.name());
         if !matches_key {
-            return Selected { previous: false, current: false };
+            return Ok(Selected { previous: false, current: false });
         }
 
-        let (Some(field), Some((_, value))) = (field, &self.field) else {
-            return Selected { previous: change.previous.is_some(), current: change.current.is_some() };
+        let (Some(field), Some((_, wanted))) = (field, &self.field) else {
+            return Ok(Selected { previous: change.previous.is_some(), current: change.current.is_some() });
         };
 
+        let is_wanted = |entry: &Option<Arc<Entry>>, value: &Option<Result<Str, Unreadable>>| match value {
+            None => Ok(false),
+            Some(Ok(value)) => Ok(value == wanted),
+            // An object that can't be decrypted bypasses the scope, as it bypasses a filter.
+            Some(Err(_)) if entry.as_ref().is_some_and(|entry| entry.value().is_err()) => Ok(true),
+            Some(Err(unreadable)) => Err(*unreadable),
+        };
         let values = &change.fields(fields)[field];
-        Selected {
-            previous: values.previous.as_ref() == Some(value),
-            current: values.current.as_ref() == Some(value) || change.is_opaque(),
-        }
+        Ok(Selected {
+            previous: is_wanted(&change.previous, &values.previous)?,
+            current: is_wanted(&change.current, &values.current)?,
+        })
     }
 }

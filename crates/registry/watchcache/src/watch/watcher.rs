@@ -8,6 +8,7 @@
 
 use super::initial_events::InitialEvents;
 use super::request::{WatchRequest, WatchScope};
+use crate::entry::Unreadable;
 use crate::event::{Delivery, EndReason, EventFormat, EventKind, WatchEvent};
 use crate::reflector::Reflector;
 use crate::resource::{Change, Registration, ResourceCache, Ring, Selected, Seq, SharedFilter, State};
@@ -100,23 +101,25 @@ impl Watcher {
                 Visit::Take(Candidate { seq, change: Arc::clone(change), selected })
             });
             match scan {
-                Scan::Found(candidate) => {
-                    if let Some(event) = self.event_for(candidate) {
-                        return Poll::Ready(Delivery::Event(event));
-                    }
-                }
+                Scan::Found(candidate) => match self.event_for(candidate) {
+                    Ok(Some(event)) => return Poll::Ready(Delivery::Event(event)),
+                    Ok(None) => {}
+                    Err(Unreadable) => return Poll::Ready(self.end(EndReason::Damaged)),
+                },
                 Scan::Continue => {}
                 Scan::Idle => ready!(self.poll_active(context)),
-                Scan::Ended(reason) => {
-                    self.ended = Some(reason);
-                    return Poll::Ready(Delivery::Ended(reason));
-                }
+                Scan::Ended(reason) => return Poll::Ready(self.end(reason)),
             }
         }
 
         // There is more to scan, so the task yields and is polled again.
         context.waker().wake_by_ref();
         Poll::Pending
+    }
+
+    fn end(&mut self, reason: EndReason) -> Delivery {
+        self.ended = Some(reason);
+        Delivery::Ended(reason)
     }
 
     /// Whether the watcher is between two changes of one transaction. A client that resumes a watch from the revision
@@ -170,22 +173,22 @@ impl Watcher {
     }
 
     /// The event that a change in scope is for this watcher, if any.
-    fn event_for(&self, candidate: Candidate) -> Option<WatchEvent> {
+    fn event_for(&self, candidate: Candidate) -> Result<Option<WatchEvent>, Unreadable> {
         let Candidate { seq, change, mut selected } = candidate;
         if let Some(filter) = &self.filter {
-            selected = selected.and(filter.select(seq, &change));
+            selected = selected.and(filter.select(seq, &change)?);
         }
 
-        let kind = selected.kind()?;
+        let Some(kind) = selected.kind() else { return Ok(None) };
         let entry = if kind == EventKind::Deleted { &change.previous } else { &change.current };
-        Some(WatchEvent {
+        Ok(Some(WatchEvent {
             kind,
             revision: change.revision,
             entry: entry.clone().expect("only an existing object is selected"),
             previous: change.previous.clone(),
             received: Some(change.received),
             sequence: Some(seq),
-        })
+        }))
     }
 }
 
@@ -255,9 +258,15 @@ impl Watcher {
                 }
                 let change =
                     state.ring.get(seq).expect("the ring buffer holds changes that it has not dropped");
-                let selected = self.scope.select(change, self.field, &group.fields);
                 // A watch that starts at a future revision skips the changes up to it.
-                if change.revision <= *after || selected.kind().is_none() {
+                if change.revision <= *after {
+                    seq += 1;
+                    continue;
+                }
+                let Ok(selected) = self.scope.select(change, self.field, &group.fields) else {
+                    return Scan::Ended(EndReason::Damaged);
+                };
+                if selected.kind().is_none() {
                     seq = match self.scope.change_key(&group.fields) {
                         Some(key) => state.ring.first_concerning(key, seq + 1),
                         None => seq + 1,

@@ -15,7 +15,7 @@ use pintle_storage::{
 };
 use pintle_watchcache::{
     CachedView, Config, Delivery, Entry, EventKind, Filter, Freshness, IndexedField, LabelHint, ListRequest,
-    ResourceConfig, ResourceView, Snapshot, Start, WatchCache, WatchEvent, WatchRequest, Watcher,
+    ResourceConfig, ResourceView, Snapshot, Start, Unreadable, WatchCache, WatchEvent, WatchRequest, Watcher,
 };
 use serde_json::json;
 use tokio::sync::watch;
@@ -284,15 +284,16 @@ pub(crate) fn live() -> WatchRequest {
 }
 
 pub(crate) fn app_is(app: &'static str) -> impl Fn(&Entry) -> bool + Send + Sync + 'static {
-    move |entry| entry.labels().get("app") == Some(app)
+    move |entry| entry.labels().unwrap().get("app") == Some(app)
 }
 
 /// Filter of a label selector. Unlike a closure, it has a hint.
 pub(crate) struct LabelFilter(pub(crate) &'static str);
 
 impl Filter for LabelFilter {
-    fn matches(&self, entry: &Entry) -> bool {
-        LabelSelector::parse(self.0).unwrap().matches_by(|key| entry.labels().get(key))
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
+        let labels = entry.labels()?;
+        Ok(LabelSelector::parse(self.0).unwrap().matches_by(|key| labels.get(key)))
     }
 
     fn label_hint(&self) -> Option<LabelHint> {

@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use pintle_meta::selector::LabelSelector;
 use pintle_storage::{KeyRange, Revision, key};
 use pintle_testkit::random::Rng;
-use pintle_watchcache::{Entry, Filter, Freshness, LabelHint, ListRequest, ResourceView};
+use pintle_watchcache::{Entry, Filter, Freshness, LabelHint, ListRequest, ResourceView, Unreadable};
 use serde_json::json;
 
 use crate::fixture::{Fixture, pod, settle};
@@ -29,10 +29,10 @@ impl Selector {
 }
 
 impl Filter for Selector {
-    fn matches(&self, entry: &Entry) -> bool {
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
         self.visited.fetch_add(1, Ordering::Relaxed);
-        let labels = entry.labels();
-        (self.selects_unlabeled && labels.is_empty()) || self.labels.matches_by(|key| labels.get(key))
+        let labels = entry.labels()?;
+        Ok((self.selects_unlabeled && labels.is_empty()) || self.labels.matches_by(|key| labels.get(key)))
     }
 
     fn reads_labels(&self) -> bool {
@@ -86,7 +86,7 @@ async fn listed(view: &ResourceView, mut request: ListRequest, selector: &Arc<Se
 
 async fn scanned(view: &ResourceView, request: ListRequest, selector: &Selector) -> Vec<Vec<u8>> {
     let all = view.cached().unwrap().list(request).await.unwrap();
-    all.iter().filter(|entry| selector.matches(entry)).map(|entry| entry.key().to_vec()).collect()
+    all.iter().filter(|entry| selector.matches(entry).unwrap()).map(|entry| entry.key().to_vec()).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,9 +191,9 @@ async fn labels_beyond_the_limit_are_selected_without_an_index() {
 struct NotOnFirstNode;
 
 impl Filter for NotOnFirstNode {
-    fn matches(&self, entry: &Entry) -> bool {
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
         assert_ne!(entry.value().unwrap(), &pod("web", "n0"));
-        true
+        Ok(true)
     }
 
     fn allows_field(&self, name: &str, value: &str) -> bool {

@@ -12,11 +12,12 @@ use bytes::Bytes;
 use pintle_meta::selector::LabelSelector;
 use pintle_testkit::random::Rng;
 use pintle_watchcache::{
-    Config, Delivery, Entry, EventFormat, Filter, LabelHint, WatchEvent, WatchRequest, WatchScope, Watcher,
+    Config, Delivery, EndReason, Entry, EventFormat, Filter, LabelHint, Unreadable, WatchEvent, WatchRequest,
+    WatchScope, Watcher,
 };
 use tokio::time::{Instant, advance, interval, sleep};
 
-use crate::fixture::{Fixture, app_is, config, drain, live, pod, settle, summary};
+use crate::fixture::{Fixture, config, drain, live, pod, settle, summary};
 
 const MIB: usize = 1 << 20;
 
@@ -27,13 +28,22 @@ struct AppFilter {
 }
 
 impl Filter for AppFilter {
-    fn matches(&self, entry: &Entry) -> bool {
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
         self.calls.fetch_add(1, Ordering::Relaxed);
-        app_is(self.app)(entry)
+        SelectsAlone(self.app).matches(entry)
     }
 
     fn label_hint(&self) -> Option<LabelHint> {
         LabelHint::of(&LabelSelector::parse(&format!("app={}", self.app)).unwrap())
+    }
+}
+
+/// Selects by the label `app` without a hint, so that its watcher looks at every change.
+struct SelectsAlone(&'static str);
+
+impl Filter for SelectsAlone {
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
+        Ok(entry.labels()?.get("app") == Some(self.0))
     }
 }
 
@@ -75,6 +85,7 @@ struct Pair {
     sharing: Watcher,
     alone: Watcher,
     format: EventFormat,
+    has_ended: bool,
 }
 
 impl Pair {
@@ -89,7 +100,7 @@ impl Pair {
         let mut alone = live().scope(scope);
         let mut sharing = alone.clone();
         if let Some(app) = rng.choose(&[None, Some("a"), Some("b")]) {
-            alone = alone.filter(app_is(app));
+            alone = alone.filter(SelectsAlone(app));
             sharing = with_app(sharing, app, &Arc::default());
         }
 
@@ -97,15 +108,23 @@ impl Pair {
             sharing: fixture.pods().watch(sharing).await.unwrap(),
             alone: fixture.pods().watch(alone).await.unwrap(),
             format: format(rng.choose(&[0, 1])),
+            has_ended: false,
         }
     }
 
     /// Compares all pending events. Returns the number of those that were encoded already.
     fn compare(&mut self, seed: u64) -> usize {
-        let Pair { sharing, alone, format } = self;
+        let Pair { sharing, alone, format, has_ended } = self;
         let mut shared_events = 0;
-        for delivery in drain(alone) {
-            let Delivery::Event(expected) = delivery else { panic!("seed {seed}: {delivery:?}") };
+        while let Some(delivery) = alone.try_next() {
+            let Delivery::Event(expected) = delivery else {
+                assert_eq!(shared(sharing, format), None, "seed {seed}");
+                for end in [Some(delivery), sharing.try_next()] {
+                    assert!(matches!(end, Some(Delivery::Ended(EndReason::Damaged))), "seed {seed}: {end:?}");
+                }
+                *has_ended = true;
+                return shared_events;
+            };
             let found = shared(sharing, format);
             shared_events += usize::from(found.is_some());
 
@@ -132,13 +151,18 @@ async fn shared_events_equal_those_of_a_watcher_that_shares_nothing() {
         let mut shared_events = 0;
         for _ in 0..300 {
             let key = format!("/registry/pods/{}/p{}", rng.choose(&["x", "y"]), rng.below(3));
-            match rng.below(10) {
+            match rng.below(50) {
                 0 => fixture.put(&key, "no object").await,
-                1 | 2 => fixture.delete(&key).await,
+                1..=10 => fixture.delete(&key).await,
                 _ => fixture.put(&key, pod(rng.choose(&["a", "b", "c"]), rng.choose(&["n1", "n2"]))).await,
             };
             advance(Duration::from_millis(rng.below(100))).await;
-            shared_events += pairs[rng.below(40) as usize].compare(seed);
+
+            let pair = &mut pairs[rng.below(40) as usize];
+            shared_events += pair.compare(seed);
+            if pair.has_ended {
+                *pair = Pair::open(&fixture, &mut rng).await;
+            }
         }
 
         for pair in &mut pairs {

@@ -1,8 +1,8 @@
 //! Slow watchers expire without affecting others. Watchers without undelivered events never expire.
 
 use pintle_watchcache::{
-    Config, Delivery, EndReason, Entry, Error, EventKind, Filter, Freshness, LabelHint, Start, WatchRequest,
-    WatchScope,
+    Config, Delivery, EndReason, Entry, Error, EventKind, Filter, Freshness, LabelHint, Start, Unreadable,
+    WatchRequest, WatchScope,
 };
 
 use crate::fixture::{Fixture, LabelFilter, app_is, config, live, next_event, pod, settle};
@@ -161,8 +161,8 @@ async fn watch_that_may_select_unlabeled_objects_expires_only_for_those() {
     struct OrUnlabeled(LabelFilter);
 
     impl Filter for OrUnlabeled {
-        fn matches(&self, entry: &Entry) -> bool {
-            entry.labels().is_empty() || self.0.matches(entry)
+        fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
+            Ok(entry.labels()?.is_empty() || self.0.matches(entry)?)
         }
 
         fn label_hint(&self) -> Option<LabelHint> {

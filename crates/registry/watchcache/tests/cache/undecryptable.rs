@@ -4,48 +4,71 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use pintle_watchcache::{
-    Delivery, EndReason, Error, EventKind, Freshness, ListRequest, Start, WatchRequest, WatchScope,
+    Delivery, EndReason, Entry, Error, EventKind, Freshness, ListRequest, Start, WatchRequest, WatchScope,
+    Watcher,
 };
 
-use crate::fixture::{Fixture, app_is, names, next_event, pod, settle};
+use crate::fixture::{Fixture, LabelFilter, names, next_event, pod, settle};
 
 #[tokio::test(start_paused = true)]
-async fn unreadable_object_does_not_look_deleted_to_selectors() {
-    for value in [pod("a", "n1"), "garbage".to_owned()] {
-        let fixture = Fixture::new().await;
-        let pods = fixture.pods();
-        fixture.put("/registry/pods/ns/p", pod("a", "n1")).await;
+async fn undecryptable_object_does_not_look_deleted_to_selectors() {
+    let fixture = Fixture::new().await;
+    let mut watchers = watchers_of_one_pod(&fixture).await;
 
-        let live = WatchRequest::new(Start::Live(Freshness::Latest));
-        let on_node = |node: &str| live.clone().scope(WatchScope::field("spec.nodeName", node));
-        let by_label = live.clone().filter(app_is("a"));
-        let mut watchers = Vec::new();
-        for (request, kind) in [
-            (on_node("n1"), EventKind::Modified),
-            (by_label, EventKind::Modified),
-            (on_node("n2"), EventKind::Added),
-        ] {
-            watchers.push((pods.watch(request).await.unwrap(), kind));
-        }
-
-        // The cache has the first value before the key is lost.
-        settle(&pods).await;
-        fixture.storage.lacks_key.store(value != "garbage", Ordering::SeqCst);
-        fixture.put("/registry/pods/ns/p", value).await;
-        for (watcher, kind) in &mut watchers {
-            assert_eq!(next_event(watcher).await.0, *kind);
-        }
-
-        let initial = WatchRequest { start: Start::InitialThenLive(Freshness::Latest), ..on_node("n1") };
-        assert_eq!(next_event(&mut pods.watch(initial).await.unwrap()).await.1, "ns/p");
-
-        let on_n1 = ListRequest::new(pods.range(None), Freshness::Latest)
-            .field(Some(("spec.nodeName".into(), "n1".into())));
-        match pods.read_list(&on_n1, Some(Arc::new(app_is("a")))).await {
-            Ok(mut list) => assert!(list.next().await.unwrap().is_some()),
-            Err(error) => assert!(matches!(error, Error::Undecryptable(_)), "{error}"),
-        }
+    fixture.storage.lacks_key.store(true, Ordering::SeqCst);
+    fixture.put("/registry/pods/ns/p", pod("a", "n1")).await;
+    for (watcher, kind) in
+        watchers.iter_mut().zip([EventKind::Modified, EventKind::Modified, EventKind::Added])
+    {
+        assert_eq!(next_event(watcher).await.0, kind);
     }
+
+    assert_eq!(next_event(&mut initial_events_of_node(&fixture).await).await.1, "ns/p");
+    assert!(matches!(first_of_node(&fixture).await, Err(Error::Undecryptable(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn damaged_object_ends_the_watches_and_lists_of_selectors() {
+    let fixture = Fixture::new().await;
+    let mut watchers = watchers_of_one_pod(&fixture).await;
+
+    fixture.put("/registry/pods/ns/p", "garbage").await;
+    watchers.push(initial_events_of_node(&fixture).await);
+    for watcher in &mut watchers {
+        assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Damaged)));
+    }
+    assert_eq!(first_of_node(&fixture).await.unwrap_err(), Error::Damaged("/registry/pods/ns/p".into()));
+
+    fixture.put("/registry/pods/ns/p", pod("a", "n1")).await;
+    assert_eq!(first_of_node(&fixture).await.unwrap().unwrap().name(), "p");
+}
+
+/// Creates a Pod, and watches its node, its label, and another node.
+async fn watchers_of_one_pod(fixture: &Fixture) -> Vec<Watcher> {
+    let pods = fixture.pods();
+    fixture.put("/registry/pods/ns/p", pod("a", "n1")).await;
+
+    let live = WatchRequest::new(Start::Live(Freshness::Latest));
+    let on_node = |node: &str| live.clone().scope(WatchScope::field("spec.nodeName", node));
+    let mut watchers = Vec::new();
+    for request in [on_node("n1"), live.clone().filter(LabelFilter("app=a")), on_node("n2")] {
+        watchers.push(pods.watch(request).await.unwrap());
+    }
+    // The cache has the first value before a test takes the key away.
+    settle(&pods).await;
+    watchers
+}
+
+async fn initial_events_of_node(fixture: &Fixture) -> Watcher {
+    let request = WatchRequest::new(Start::InitialThenLive(Freshness::Latest));
+    fixture.pods().watch(request.scope(WatchScope::field("spec.nodeName", "n1"))).await.unwrap()
+}
+
+async fn first_of_node(fixture: &Fixture) -> Result<Option<Arc<Entry>>, Error> {
+    let pods = fixture.pods();
+    let on_node = ListRequest::new(pods.range(None), Freshness::Latest)
+        .field(Some(("spec.nodeName".into(), "n1".into())));
+    pods.read_list(&on_node, Some(Arc::new(LabelFilter("app=a")))).await?.next().await
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,7 +12,7 @@ use pintle_resources::{
     decoded_size,
 };
 use pintle_storage::Revision;
-use pintle_watchcache::{Entry, Freshness, ListReader, ListRequest, ResourceView};
+use pintle_watchcache::{Entry, Error as CacheError, Freshness, ListReader, ListRequest, ResourceView};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -247,11 +247,6 @@ impl ParamKind {
         context: &AdmissionContext<'_>,
     ) -> Result<Vec<Param<'_>>, Status> {
         let mut listed = view.read_list(request, None).await.map_err(cache_status)?;
-        let is_selected = |entry: &Arc<Entry>| {
-            let labels = entry.labels();
-            selector.matches_by(|key| labels.get(key))
-        };
-
         let mut params = Vec::new();
         let mut selected_bytes = 0;
         loop {
@@ -268,9 +263,13 @@ impl ParamKind {
                     .entries(&endpoint.resource, endpoint.version(), batch)
                     .await?;
             }
-            batch.retain(is_selected);
 
             for entry in batch {
+                let labels = entry.labels().map_err(|_| cache_status(CacheError::damaged(&entry)))?;
+                if !selector.matches_by(|key| labels.get(key)) {
+                    continue;
+                }
+
                 selected_bytes += decoded_size(&entry);
                 if view.is_cached() || selected_bytes <= DECODED_MAX {
                     params.push(Param::Loaded(self.object(endpoint, entry, context).await?));

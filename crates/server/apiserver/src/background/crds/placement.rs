@@ -407,7 +407,7 @@ fn may_have_been_served(crd: &Entry) -> bool {
         json: vec!["status".into(), "acceptedNames".into(), "plural".into()],
         protobuf: vec![3, 2, 1],
     };
-    crd.value().is_err() || !accepted_plural.value(crd).is_empty()
+    !accepted_plural.value(crd).is_ok_and(|plural| plural.is_empty())
 }
 
 /// Fails if a move has brought objects to `cluster`, although the resource has no record. Without a fence they are

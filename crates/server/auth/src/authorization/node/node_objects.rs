@@ -119,7 +119,7 @@ impl NodeObjects {
         let found = self.pods.view().get(&key, Freshness::Any).await.map_err(cache_status)?;
 
         let Some(pod) = found.entry else { return Ok(false) };
-        Ok(self.node_name.value(&pod) == node)
+        Ok(self.node_name.value(&pod).is_ok_and(|name| name == node))
     }
 
     async fn is_volume_of_node(&self, name: &str, node: &str) -> Result<bool, Status> {
@@ -130,11 +130,11 @@ impl NodeObjects {
     }
 
     async fn is_secret_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
-        if self.is_referenced(node, ObjectKind::Secret, namespace, name).await? {
+        let is_referenced = self.is_referenced(node, ObjectKind::Secret, namespace, name).await;
+        if is_referenced == Ok(true) || self.is_secret_of_volume(node, namespace, name).await? {
             return Ok(true);
         }
-
-        self.is_secret_of_volume(node, namespace, name).await
+        is_referenced
     }
 
     /// A list from storage also has the pods of all other nodes.
@@ -145,6 +145,7 @@ impl NodeObjects {
     }
 
     /// Whether one of the node's pods names the object. Only pods of its namespace are decoded, until one does.
+    /// The error of a damaged pod counts only if no other pod gives access.
     async fn is_referenced(
         &self,
         node: &str,
@@ -152,13 +153,15 @@ impl NodeObjects {
         namespace: &str,
         name: &str,
     ) -> Result<bool, Status> {
+        let mut without_access = Ok(false);
         for entry in self.pods_of(node, Some(namespace)).await?.iter() {
-            let pod = self.references(entry)?;
-            if pod.node == node && pod.has(kind, namespace, name) {
-                return Ok(true);
+            match self.references(entry) {
+                Ok(pod) if pod.node == node && pod.has(kind, namespace, name) => return Ok(true),
+                Ok(_) => {}
+                Err(damage) => without_access = Err(damage),
             }
         }
-        Ok(false)
+        without_access
     }
 
     fn references(&self, pod: &Entry) -> Result<Arc<PodReferences>, Status> {
@@ -177,10 +180,12 @@ impl NodeObjects {
     /// of the volume: users write the `volumeName` of their claims.
     async fn is_secret_of_volume(&self, node: &str, namespace: &str, name: &str) -> Result<bool, Status> {
         let mut on_node = Vec::new();
+        let mut without_access = Ok(false);
         for entry in self.pods_of(node, None).await?.iter() {
-            let pod = self.references(entry)?;
-            if pod.node == node {
-                on_node.push(pod);
+            match self.references(entry) {
+                Ok(pod) if pod.node == node => on_node.push(pod),
+                Ok(_) => {}
+                Err(damage) => without_access = Err(damage),
             }
         }
 
@@ -193,7 +198,7 @@ impl NodeObjects {
                 }
             }
         }
-        Ok(false)
+        without_access
     }
 
     /// Volumes that are bound to a claim.

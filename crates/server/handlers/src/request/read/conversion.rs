@@ -6,7 +6,7 @@ use crate::request::respond::ResponseEncoder;
 use crate::server::Server;
 use futures_util::future::BoxFuture;
 use pintle_meta::Status;
-use pintle_resources::{Conversions, ResourceEndpoint};
+use pintle_resources::{Conversions, ResourceEndpoint, cache_status};
 use pintle_watchcache::{Converter, Entry, Error as CacheError, EventKind, Filter, WatchEvent};
 use std::sync::Arc;
 
@@ -89,7 +89,8 @@ impl ConvertingSelection {
         let converted = self.converted(vec![Arc::clone(stored)]).await?.remove(0);
 
         // The client gets the error of an object that cannot be decrypted.
-        let is_selected = stored.value().is_err() || self.selection.matches(&converted);
+        let damaged = |_| cache_status(CacheError::damaged(stored));
+        let is_selected = stored.value().is_err() || self.selection.matches(&converted).map_err(damaged)?;
         if is_selected { Ok(Some(converted)) } else { Ok(None) }
     }
 }

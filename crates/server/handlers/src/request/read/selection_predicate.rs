@@ -1,8 +1,7 @@
 //! Label, field and shard selectors for cached entries. Labels, UIDs and indexed fields are scanned, and names come from
 //! the key. Other fields are extracted from an object once: by a scan of the stored message where that tells, or else by decoding.
 //!
-//! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
-//! error, as in kube-apiserver, instead of leaving it out.
+//! If an object is too damaged to tell whether it is selected, the request fails, as in kube-apiserver.
 
 use super::list_options::ListOptions;
 use super::watch_metrics::resource_labels;
@@ -18,7 +17,8 @@ use pintle_schema::resource::Version;
 use pintle_schema::serve::StoredField;
 use pintle_schema::strategy::LabelDefault;
 use pintle_watchcache::{
-    Entry, Filter, IndexedField, LabelHint, ResourceView, SelectableFieldsId, WatchScope,
+    Entry, Filter, IndexedField, LabelHint, Labels, ResourceView, SelectableFieldsId, Unreadable, WatchScope,
+    selectable_text,
 };
 use std::sync::Arc;
 use std::task::Poll;
@@ -151,74 +151,77 @@ impl SelectionPredicate {
         None
     }
 
-    fn shard_matches(&self, entry: &Entry) -> bool {
-        let Some(shard) = self.shard() else { return true };
+    fn shard_matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
+        let Some(shard) = self.shard() else { return Ok(true) };
 
         let matches = match shard.field() {
-            ShardField::Uid => shard.matches(&entry.uid()),
+            ShardField::Uid => {
+                entry.check_metadata()?;
+                shard.matches(&entry.uid())
+            }
             ShardField::Namespace => shard.matches(entry.namespace()),
         };
         if !matches && let Some(filtered_events) = &self.filtered_events {
             filtered_events.increment(1);
         }
-        matches
+        Ok(matches)
     }
 
-    fn labels_match(&self, entry: &Entry) -> bool {
+    fn labels_match(&self, entry: &Entry) -> Result<bool, Unreadable> {
         if self.labels.is_everything() {
-            return true;
-        }
-        if self.lacks_default_labels(entry) {
-            return self.read_decoded(entry, |object| self.labels.matches_object(object)).unwrap_or(true);
+            return Ok(true);
         }
 
-        let labels = entry.labels();
-        self.labels.matches_by(|key| labels.get(key))
+        let labels = entry.labels()?;
+        if self.lacks_default_labels(entry, labels) {
+            return self.read_decoded(entry, |object| self.labels.matches_object(object)).ok_or(Unreadable);
+        }
+        Ok(self.labels.matches_by(|key| labels.get(key)))
     }
 
     /// Whether the object may get labels that its stored bytes do not have, because an old server wrote them.
-    fn lacks_default_labels(&self, entry: &Entry) -> bool {
+    fn lacks_default_labels(&self, entry: &Entry, labels: Labels<'_>) -> bool {
         let resource = &self.endpoint.resource;
         match resource.strategy.label_default() {
             None => false,
-            Some(LabelDefault::Name(key)) => entry.labels().get(key) != Some(entry.name()),
-            Some(LabelDefault::Template) => entry.labels().is_empty(),
+            Some(LabelDefault::Name(key)) => labels.get(key) != Some(entry.name()),
+            Some(LabelDefault::Template) => labels.is_empty(),
             Some(LabelDefault::TemplateInRemovedVersions) => {
                 let Some(storage) = &resource.storage else { return false };
                 let Ok(bytes) = entry.value() else { return false };
-                entry.labels().is_empty() && !form::begins_with_storage_kind(storage, bytes)
+                labels.is_empty() && !form::begins_with_storage_kind(storage, bytes)
             }
         }
     }
 
-    fn fields_match(&self, entry: &Entry) -> bool {
+    fn fields_match(&self, entry: &Entry) -> Result<bool, Unreadable> {
         for term in self.fields.requirements() {
-            // An object that can't be decoded matches, so that the request fails with its error.
-            let Some(text) = self.selected_text(entry, &term.field) else { return true };
-            if !term.allows(&text) {
-                return false;
+            if !term.allows(&self.selected_text(entry, &term.field)?) {
+                return Ok(false);
             }
         }
-        true
+        Ok(true)
     }
 
-    /// Text that a field label selects by; `None` if the object is too damaged to tell.
-    fn selected_text(&self, entry: &Entry, label: &str) -> Option<Str> {
+    /// Text that a field label selects by.
+    fn selected_text(&self, entry: &Entry, label: &str) -> Result<Str, Unreadable> {
         let path = match label {
-            "metadata.name" => return Some(Str::from(entry.name())),
-            "metadata.namespace" => return Some(Str::from(entry.namespace())),
+            "metadata.name" => return Ok(Str::from(entry.name())),
+            "metadata.namespace" => return Ok(Str::from(entry.namespace())),
             label => self.member(label),
         };
 
         if let Some(indexed) = self.indexed.iter().find(|indexed| indexed.name == *path) {
-            return indexed.known_value(entry);
+            return indexed.value(entry);
         }
-        self.text(entry, path)
+        self.text(entry, path).ok_or(Unreadable)
     }
 
     /// Text of a selectable field; `None` if the object has to be decoded for it.
     fn scanned_text(&self, entry: &Entry, member: &str) -> Option<Str> {
         let (_, field) = self.scanned.iter().find(|(path, _)| path == member)?;
+        // The scan reads the first message of the envelope, and this check rejects a second one.
+        entry.check_metadata().ok()?;
         entry.prefetch_fields();
         field.text(entry.value().ok()?).map(Str::from)
     }
@@ -268,12 +271,7 @@ impl SelectionPredicate {
         }
 
         let path: Vec<&str> = member.split('.').collect();
-        match object.at(&path).map(Value::plain) {
-            Some(Value::String(text)) => text.clone(),
-            Some(Value::Bool(flag)) => Str::from(flag.to_string()),
-            Some(Value::Int(number)) => Str::from(number.to_string()),
-            _ => Str::new(),
-        }
+        object.at(&path).map(selectable_text).unwrap_or_default()
     }
 }
 
@@ -313,10 +311,10 @@ fn field_version(endpoint: &ResourceEndpoint) -> &Version {
 }
 
 impl Filter for SelectionPredicate {
-    fn matches(&self, entry: &Entry) -> bool {
+    fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
         // A selector may skip thousands of objects.
         check_slice();
-        self.shard_matches(entry) && self.labels_match(entry) && self.fields_match(entry)
+        Ok(self.shard_matches(entry)? && self.labels_match(entry)? && self.fields_match(entry)?)
     }
 
     fn reads_labels(&self) -> bool {
