@@ -41,16 +41,18 @@ pub enum Error {
     /// A requested object cannot be decrypted. The text of the encryption layer names its key.
     #[error("{0}")]
     Undecryptable(Arc<str>),
-    /// A selector needs a part of the object with this key that is [`Unreadable`](crate::Unreadable).
-    #[error(
-        "cannot apply the selector to {0}, because the stored object is damaged; replace or delete that object"
-    )]
+    /// A selector needs a part of an object that is [`Unreadable`](crate::Unreadable). The text names the object.
+    #[error("{0}")]
     Damaged(Arc<str>),
 }
 
 impl Error {
     /// The error of a list whose selector has found `entry` unreadable.
     pub fn damaged(entry: &Entry) -> Error {
-        Error::Damaged(String::from_utf8_lossy(entry.key()).into())
+        let key = String::from_utf8_lossy(entry.key());
+        let text = format!(
+            "cannot apply the selector to {key}, because the stored object is damaged; replace or delete that object"
+        );
+        Error::Damaged(text.into())
     }
 }

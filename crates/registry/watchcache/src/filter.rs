@@ -1,6 +1,7 @@
 //! Filters of lists and watches, and the part of a label selector that the index of labels can look up.
 
 use crate::entry::{Entry, Unreadable};
+use crate::error::Error;
 use pintle_meta::Str;
 use pintle_meta::selector::{LabelOperator, LabelSelector};
 
@@ -11,6 +12,11 @@ pub trait Filter: Send + Sync {
     /// # Errors
     /// [`Unreadable`] if the filter can't tell. That ends the list or the watch with an error.
     fn matches(&self, entry: &Entry) -> Result<bool, Unreadable>;
+
+    /// The error of a list that has reached an object which this filter can't read.
+    fn explain_unreadable(&self, entry: &Entry) -> Error {
+        Error::damaged(entry)
+    }
 
     /// Whether it reads the labels of each object. A list then prefetches them.
     fn reads_labels(&self) -> bool {

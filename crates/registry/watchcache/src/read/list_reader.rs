@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use super::list::ListRequest;
 use super::view::ResourceView;
 use crate::entry::{Entry, Unreadable};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::filter::{Filter, passes};
 use crate::freshness::Freshness;
 use crate::resource::{RevocableSnapshot, Snapshot, starting_at, undecryptable};
@@ -222,7 +222,9 @@ impl ListReader {
     /// Whether an object of the batch belongs to the list.
     fn is_selected(&self, entry: &Entry) -> Result<bool> {
         match self.filter.as_deref() {
-            Some(filter) if !self.is_filtered => passes(filter, entry).map_err(|_| Error::damaged(entry)),
+            Some(filter) if !self.is_filtered => {
+                passes(filter, entry).map_err(|_| filter.explain_unreadable(entry))
+            }
             _ => Ok(true),
         }
     }

@@ -10,15 +10,15 @@ use metrics::{Counter, counter};
 use pintle_cel::{ShardField, ShardSelector};
 use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
 use pintle_meta::selector::{FieldSelector, LabelSelector};
-use pintle_meta::{Object, Str, Value};
+use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::form;
 use pintle_schema::resource::Version;
 use pintle_schema::serve::StoredField;
 use pintle_schema::strategy::LabelDefault;
 use pintle_watchcache::{
-    Entry, Filter, IndexedField, LabelHint, Labels, ResourceView, SelectableFieldsId, Unreadable, WatchScope,
-    selectable_text,
+    Entry, Error as CacheError, Filter, IndexedField, LabelHint, Labels, ResourceView, SelectableFieldsId,
+    Unreadable, WatchScope, selectable_text,
 };
 use std::sync::Arc;
 use std::task::Poll;
@@ -174,7 +174,9 @@ impl SelectionPredicate {
 
         let labels = entry.labels()?;
         if self.lacks_default_labels(entry, labels) {
-            return self.read_decoded(entry, |object| self.labels.matches_object(object)).ok_or(Unreadable);
+            return self
+                .read_decoded(entry, |object| self.labels.matches_object(object))
+                .map_err(|_| Unreadable);
         }
         Ok(self.labels.matches_by(|key| labels.get(key)))
     }
@@ -242,7 +244,7 @@ impl SelectionPredicate {
             |object: &Value| self.members().map(|member| self.text_in(object, member)).enumerate().collect();
         let extract = || match self.scanned_text(entry, member) {
             Some(text) => Some(vec![(index, text)]),
-            None => self.read_decoded(entry, all_texts),
+            None => self.read_decoded(entry, all_texts).ok(),
         };
         entry.field_text(&self.fields_id, index, extract)
     }
@@ -253,15 +255,14 @@ impl SelectionPredicate {
         versions.flat_map(|version| &version.selectable_fields).map(|selectable| &selectable.field)
     }
 
-    /// Reads the object in the version in which its fields are read; `None` if it can't be decoded.
-    fn read_decoded<T>(&self, entry: &Entry, read: impl FnOnce(&Value) -> T) -> Option<T> {
+    /// Reads the object in the version in which its fields are read.
+    fn read_decoded<T>(&self, entry: &Entry, read: impl FnOnce(&Value) -> T) -> Result<T, Status> {
         let Poll::Ready(mut permit) = WorkPermit::poll_acquire() else {
             unreachable!("selectors that may decode run only on request threads");
         };
         let version = field_version(&self.endpoint);
-        let object =
-            decode(&mut permit, 0, &self.endpoint.resource, version, entry, entry.mod_revision()).ok()?;
-        Some(read(&object))
+        let object = decode(&mut permit, 0, &self.endpoint.resource, version, entry, entry.mod_revision())?;
+        Ok(read(&object))
     }
 
     /// Text of a selectable field: from the kind's strategy, or from the field at this path.
@@ -315,6 +316,16 @@ impl Filter for SelectionPredicate {
         // A selector may skip thousands of objects.
         check_slice();
         Ok(self.shard_matches(entry)? && self.labels_match(entry)? && self.fields_match(entry)?)
+    }
+
+    /// An object that can't be decoded need not be damaged: it may be of a version that this server does not know.
+    fn explain_unreadable(&self, entry: &Entry) -> CacheError {
+        if self.may_decode()
+            && let Err(status) = self.read_decoded(entry, |_| ())
+        {
+            return CacheError::Damaged(status.message.into());
+        }
+        CacheError::damaged(entry)
     }
 
     fn reads_labels(&self) -> bool {
