@@ -56,6 +56,13 @@ async fn encrypted_data_survives_the_deletion_of_all_pods() {
     assert!(stored.starts_with("k8s:enc:secretbox:v1:first:"), "{stored}");
 }
 
+/// Starts the members of a new cluster, and waits until all have published their client URLs. The hook needs these, and a
+/// member can be ready a moment earlier.
+async fn start_members(cluster: &mut Cluster) {
+    cluster.start_ready(&MEMBERS).await;
+    eventually!(cluster.ctl(&["endpoint", "status", "--cluster"]).await.code == Some(0)).await;
+}
+
 #[tokio::test]
 async fn hook_stops_upgrades_while_a_member_is_down() {
     if !cli::is_installed().await {
@@ -63,7 +70,7 @@ async fn hook_stops_upgrades_while_a_member_is_down() {
     }
 
     let mut cluster = Cluster::new().await;
-    cluster.start_ready(&MEMBERS).await;
+    start_members(&mut cluster).await;
     cluster.run("storage-health").await.assert_success();
 
     cluster.stop(&MEMBERS[2..]).await;
@@ -79,7 +86,7 @@ async fn members_are_added_and_removed_one_by_one() {
     const ADDED: &str = "pintle-storage-3";
 
     let mut cluster = Cluster::new().await;
-    cluster.start_ready(&MEMBERS).await;
+    start_members(&mut cluster).await;
 
     let url = "--peer-urls=https://pintle-storage-3.pintle-storage.default.svc.cluster.local:2380";
     let added = cluster.ctl(&["member", "add", ADDED, url, "--learner"]).await.assert_success();

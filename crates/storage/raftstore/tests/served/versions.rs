@@ -12,11 +12,20 @@ pub(crate) async fn wait_for_newest_version(members: &Members) {
     }
 }
 
+/// A member that has founded the cluster. One that has started too late for that has reported its version when it joined.
+async fn founder(members: &Members) -> usize {
+    let listed = members.node(0).members(true).await.unwrap();
+    let silent = listed.iter().find(|listing| listing.member.max_cluster_version == 0).expect("a founder");
+    (0..3).find(|index| members.id(*index) == silent.id).unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_version_rises_when_all_members_have_reported_their_support() {
     let mut members = Members::start(3).await;
-    members.announce(0).await;
-    members.announce(1).await;
+    let last = founder(&members).await;
+    for index in (0..3).filter(|index| *index != last) {
+        members.announce(index).await;
+    }
 
     // Wait longer than the leader's check interval of one second.
     tokio::time::sleep(Duration::from_millis(1500)).await;
@@ -24,7 +33,7 @@ async fn the_version_rises_when_all_members_have_reported_their_support() {
         assert_eq!(members.node(index).store().cluster_version(), 0, "one member has not reported yet");
     }
 
-    members.announce(2).await;
+    members.announce(last).await;
     wait_for_newest_version(&members).await;
 
     // The version is part of the persistent state.
