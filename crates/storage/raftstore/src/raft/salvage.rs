@@ -13,7 +13,7 @@ use super::codec::{decode_entry, decode_vote, encode_log_id, encode_vote};
 use super::conflict::required_index;
 use super::state_machine::{entry_id, log_id};
 use super::types::Vote;
-use crate::log::{EndCondition, EntryId, FoundLog, HardState, LogReader, Purged};
+use crate::log::{End, EndCondition, EntryId, FoundLog, HardState, LogReader, Purged};
 use bytes::Bytes;
 use openraft::impls::leader_id_std::LeaderId;
 use serde::{Deserialize, Serialize};
@@ -143,8 +143,14 @@ pub(crate) fn salvage(found: &FoundLog, applied: Option<EntryId>) -> io::Result<
     let last_kept = entries.last().map(|(run, range)| read_id(run, range.end - 1)).transpose()?.flatten();
     let last = last_kept.or(applied).unwrap_or_default();
     let is_whole = found.end().is_intact() && (found.damage().is_empty() || has_newest_run);
-    let doubt = if is_whole { None } else { doubt(found, last)? };
-    Ok(Salvage { entries, last, doubt })
+    if is_whole {
+        return Ok(Salvage { entries, last, doubt: None });
+    }
+
+    // A member has no entry of a later term than that of its vote.
+    let vote = latest_vote(found, 0, last.term)?.map(decode_vote).transpose()?;
+    let term = vote.map_or(0, |vote| vote.leader_id.term);
+    Ok(Salvage { entries, last, doubt: doubt(found.end(), term, applied, last) })
 }
 
 /// The entries of an open log that continue the state at `applied`; `None` if there are none.
@@ -175,24 +181,49 @@ fn continues(kept: &[(LogReader, Range<u64>)], run: &LogReader, first: u64) -> i
     Ok(term(read_id(earlier, first - 1)?) == term(read_id(run, first)?))
 }
 
-/// The doubt of a member that keeps the entries up to `last`.
-fn doubt(found: &FoundLog, last: EntryId) -> io::Result<Option<Doubt>> {
-    // A member has no entry of a later term than that of its vote.
-    let vote = latest_vote(found, 0, last.term)?.map(decode_vote).transpose()?;
-    let term = vote.map_or(0, |vote| vote.leader_id.term);
-
-    let end = found.end();
+/// The doubt of a member that has voted in `term`, and keeps the entries up to `last`.
+fn doubt(end: End, term: u64, applied: Option<EntryId>, last: EntryId) -> Option<Doubt> {
     let through = EntryId { term, index: end.written.unwrap_or(u64::MAX) };
-    if through <= last {
-        return Ok(None);
+
+    // An applied entry is committed, so no leader of a later term has replaced it.
+    let is_all_applied = applied.is_some_and(|applied| through.index <= applied.index);
+    if is_all_applied || through <= last {
+        return None;
     }
 
     let is_damage = end.condition == EndCondition::Damaged || end.synced > last.index;
-    Ok(Some(Doubt { through, is_damage }))
+    Some(Doubt { through, is_damage })
 }
 
 /// Term and index of the entry at `index`; `None` if the run does not have it.
 pub(super) fn read_id(run: &LogReader, index: u64) -> io::Result<Option<EntryId>> {
     let found = run.read(index..index + 1, 0)?.pop();
     found.map(|entry| Ok(entry_id(&decode_entry(entry.payload)?.log_id))).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LAST: EntryId = EntryId { term: 3, index: 49 };
+
+    /// The last entry in doubt after a vote in the next term.
+    fn through(written: Option<u64>, applied: u64) -> Option<EntryId> {
+        let end = End { condition: EndCondition::Damaged, written, synced: LAST.index };
+        let applied = EntryId { index: applied, ..LAST };
+        doubt(end, LAST.term + 1, Some(applied), LAST).map(|doubt| doubt.through)
+    }
+
+    #[test]
+    fn later_vote_puts_no_applied_entry_in_doubt() {
+        assert_eq!(through(Some(49), 49), None);
+        assert_eq!(through(Some(40), 49), None);
+    }
+
+    #[test]
+    fn later_vote_puts_every_other_entry_in_doubt() {
+        assert_eq!(through(Some(49), 48), Some(EntryId { term: 4, index: 49 }));
+        assert_eq!(through(Some(50), 49), Some(EntryId { term: 4, index: 50 }));
+        assert_eq!(through(None, 49), Some(EntryId { term: 4, index: u64::MAX }));
+    }
 }
