@@ -104,25 +104,27 @@ async fn random_requests_create_no_series() {
     let mut client = server.connect(Protocol::H2).await;
     let seed = rand::random::<u64>();
     let mut random = StdRng::seed_from_u64(seed);
-    let mut counted = Vec::new();
-    // A label that is taken from the request would add a series with nearly every one.
-    let later_requests = if pintle_skip::is_long_run() { 10_000 } else { 1_000 };
-    for requests in [500, later_requests] {
-        for _ in 0..requests {
+    let requests_per_round = if pintle_skip::is_long_run() { 10_000 } else { 1_000 };
+
+    // A label that is taken from the request adds series in every round. Other series appear once: with the first
+    // request of their kind, or whenever a background loop first reports.
+    let mut known = Scrape::of(&server).await.series();
+    for round in 1.. {
+        for _ in 0..requests_per_round {
             let path = path(&mut random);
             let agent = word(&mut random);
             let headers = [("authorization", TOKEN), ("user-agent", agent.as_str())];
             client.send(request("GET", &path, &headers, "")).await.unwrap();
         }
-        // The first scrape is a request, too.
-        Scrape::of(&server).await;
-        counted.push(Scrape::of(&server).await.series());
-    }
 
-    // Only writes pass admission: those of background loops.
-    let is_of_reads = |series: &&String| !series.starts_with("apiserver_admission_");
-    let new: Vec<_> = counted[1].difference(&counted[0]).filter(is_of_reads).collect();
-    assert!(new.is_empty(), "seed {seed}: {new:?}");
+        let series = Scrape::of(&server).await.series();
+        let new: Vec<_> = series.difference(&known).collect();
+        if new.is_empty() {
+            break;
+        }
+        assert!(round < 10, "seed {seed}: each of {round} rounds has added series, the last one {new:?}");
+        known = series;
+    }
     server.stop().await;
 }
 
