@@ -51,7 +51,7 @@ impl Error {
     pub fn damaged(entry: &Entry) -> Error {
         let key = String::from_utf8_lossy(entry.key());
         let text = format!(
-            "cannot apply the selector to {key}, because the stored object is damaged; replace or delete that object"
+            "cannot apply the selector to {key}, because the stored object is damaged or of an unknown version"
         );
         Error::Damaged(text.into())
     }

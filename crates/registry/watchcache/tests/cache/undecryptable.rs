@@ -37,8 +37,8 @@ async fn damaged_object_ends_the_watches_and_lists_of_selectors() {
     for watcher in &mut watchers {
         assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Damaged)));
     }
-    let text = "cannot apply the selector to /registry/pods/ns/p, because the stored object is damaged; \
-                replace or delete that object";
+    let text = "cannot apply the selector to /registry/pods/ns/p, because the stored object is damaged \
+                or of an unknown version";
     assert_eq!(first_of_node(&fixture).await.unwrap_err(), Error::Damaged(text.into()));
 
     fixture.put("/registry/pods/ns/p", pod("a", "n1")).await;

@@ -306,7 +306,8 @@ impl WatchEvents {
                 Err(Status::expired("The resourceVersion for the provided watch is too old."))
             }
             Delivery::Ended(EndReason::Damaged) => Err(Status::unclassified(
-                "cannot apply the selector, because a stored object is damaged; a list with this selector names that object",
+                "cannot apply the selector, because a stored object is damaged or of an unknown version; \
+                 a list with this selector names that object",
             )),
             Delivery::Ended(EndReason::Stopped | EndReason::StorageLost) => {
                 self.is_over = true;
