@@ -41,21 +41,18 @@ impl World {
 
         let Machine { dir, files, .. } = &self.machines[member];
         let mut loss = Loss { last: dir.last(), entries: dir.missing, ..Loss::default() };
-        if *files == Files::Unreadable {
-            let through = EntryId { term: dir.term.into(), index: u64::MAX };
-            loss = Loss {
-                entries: Some(Doubt { through, is_damage: true }),
-                may_return: true,
-                ..Loss::default()
-            };
-            survey.reports.push(Report::of_unopened_log(&self.facts(member), loss));
+        if let Files::Unreadable { applied } = *files {
+            let report = self.report_without_log(member, applied);
+            let entries = report.damaged_through.map(|through| Doubt { through, is_damage: true });
+            loss = Loss { last: report.last, entries, may_return: true, ..Loss::default() };
+            survey.reports.push(report);
         }
         if self.handle(member, Event::LogRead(loss, &survey)) != Action::Continue {
             return;
         }
 
         if loss.may_return {
-            self.destroy_log(member);
+            self.destroy_log(member, loss.last.index as usize);
         }
         self.machines[member].dir.missing = None;
         self.machines[member].process = FOLLOWING;
@@ -130,7 +127,7 @@ impl World {
             return;
         }
 
-        self.destroy_log(member);
+        self.destroy_log(member, 0);
         let dir = &mut self.machines[member].dir;
         *dir = match dir.state {
             State::Rejoining => {
@@ -140,11 +137,13 @@ impl World {
         };
     }
 
-    fn destroy_log(&mut self, member: usize) {
-        if others(member).all(|other| self.committed_on(other) < self.committed_on(member)) {
+    /// Only the first `applied` entries are left, because the state has them.
+    fn destroy_log(&mut self, member: usize, applied: usize) {
+        let committed = self.committed_on(member);
+        if applied < committed && others(member).all(|other| self.committed_on(other) < committed) {
             self.broken = Some(Rule::DestroyNoLastCopy);
         }
-        self.machines[member].dir.log.clear();
+        self.machines[member].dir.log.truncate(applied);
         self.machines[member].files = Files::InPlace;
     }
 
@@ -171,13 +170,29 @@ impl World {
     fn survey(&self, member: usize, reached: Group) -> Survey {
         let mut survey = Survey::default();
         for other in others(member) {
-            if reached[other] && self.machines[other].is_running() {
-                survey.reports.push(self.report(other));
-            } else {
-                survey.silent.insert(Address(other as u64), String::new());
+            match self.machines[other].files {
+                _ if reached[other] && self.machines[other].is_running() => {
+                    survey.reports.push(self.report(other));
+                }
+                Files::Unreadable { applied: applied @ 1.. }
+                    if reached[other] && self.machines[other].process == Process::Starting =>
+                {
+                    survey.reports.push(self.report_without_log(other, applied));
+                }
+                _ => drop(survey.silent.insert(Address(other as u64), String::new())),
             }
         }
         survey
+    }
+
+    /// The report of a member that waits for its log. It is the one that the member would give without that log.
+    fn report_without_log(&self, member: usize, applied: usize) -> Report {
+        let mut without_log = self.clone();
+        let dir = &mut without_log.machines[member].dir;
+        dir.log.truncate(applied);
+
+        let through = EntryId { term: dir.term.into(), index: u64::MAX };
+        Report { awaits_log: true, damaged_through: Some(through), ..without_log.report(member) }
     }
 
     fn report(&self, member: usize) -> Report {

@@ -18,6 +18,8 @@ pub(crate) enum Mishap {
     PowerLoss(usize),
     /// These members restart while their disks fail all reads.
     ReadErrors(Group),
+    /// These members restart without the disks of their logs. Their states have the committed entries.
+    MissingLogs(Group),
     /// The files of these running members are deleted.
     Deletion(Group),
 }
@@ -26,7 +28,8 @@ impl Mishap {
     pub(crate) fn all() -> impl Iterator<Item = Mishap> {
         let of_one = [Mishap::MissingVolume, Mishap::DamagedEnd, Mishap::DamagedLog, Mishap::PowerLoss];
         let of_one = of_one.into_iter().flat_map(|mishap| (0..MACHINES).map(mishap));
-        of_one.chain(groups().map(Mishap::ReadErrors)).chain(groups().map(Mishap::Deletion))
+        let of_many = [Mishap::ReadErrors, Mishap::MissingLogs, Mishap::Deletion];
+        of_one.chain(of_many.into_iter().flat_map(|mishap| groups().map(mishap)))
     }
 }
 
@@ -52,7 +55,13 @@ impl World {
             }
             Mishap::ReadErrors(victims) => {
                 for victim in (0..MACHINES).filter(|victim| victims[*victim]) {
-                    self.restart(victim)?.files = Files::Unreadable;
+                    self.restart(victim)?.files = Files::Unreadable { applied: 0 };
+                }
+            }
+            Mishap::MissingLogs(victims) => {
+                for victim in (0..MACHINES).filter(|victim| victims[*victim]) {
+                    let applied = self.committed_on(victim);
+                    self.restart(victim)?.files = Files::Unreadable { applied };
                 }
             }
             Mishap::Deletion(victims) => {
@@ -82,7 +91,7 @@ impl World {
     }
 
     pub(crate) fn end_read_errors(&mut self, machine: usize) -> Option<()> {
-        require(self.machines[machine].files == Files::Unreadable)?;
+        require(matches!(self.machines[machine].files, Files::Unreadable { .. }))?;
         self.machines[machine].files = Files::InPlace;
         Some(())
     }

@@ -50,8 +50,10 @@ pub(crate) enum Files {
     InPlace,
     /// Only the running process has them.
     Deleted,
-    /// They are intact, but reads fail.
-    Unreadable,
+    /// They are intact, but reads of the log fail. The state that can be read has this many entries.
+    Unreadable {
+        applied: usize,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -315,7 +315,7 @@ async fn delete_and_act(
 }
 
 /// Whether the member has applied the last entry of a new cluster.
-fn has_last_format(data: &Path) -> bool {
+pub(super) fn has_last_format(data: &Path) -> bool {
     fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#)
 }
 

@@ -1,5 +1,6 @@
 //! Running programs that find damage in their files, and restart themselves to repair it.
 
+use super::deleted_files::has_last_format;
 use crate::support::{all_keys, put};
 use pintle_storage::Storage;
 use pintle_testkit::eventually;
@@ -50,4 +51,64 @@ async fn file_of_sled_that_is_deleted_after_a_stop_is_reported() {
     plan.healthy().await;
     assert!(member.log().contains(REPAIR), "{}", member.log());
     assert!(plan.ctl("get a").await.assert_success().contains("kept"));
+}
+
+/// Three stopped members. The third one has missed the write of `key`, and the second one has lost its log and its
+/// state. The first one was killed and has lost its log, so only its state has that write.
+async fn only_copy_in_a_state(directory: &Directory, stops_second: Stop) -> Plan {
+    let plan = Plan::new(3, "only-copy");
+    let data = |index| directory.path().join(Plan::name(index));
+    let [first, second, third] = [0, 1, 2].map(|index| plan.start(index, &data(index)));
+    plan.healthy().await;
+    eventually!(has_last_format(&data(0)) && has_last_format(&data(1))).await;
+
+    third.stop().await;
+    eventually!(ctl(&["--endpoints", &plan.clients[0], "put", "key", "kept"]).await.code == Some(0)).await;
+    // The state database reaches its files some time after a write, but a defragmentation writes it at once.
+    ctl(&["--endpoints", &plan.clients[0], "defrag"]).await.assert_success();
+    match stops_second {
+        Stop::Clean => second.stop().await,
+        Stop::Kill => drop(second),
+    }
+    drop(first);
+
+    fs::remove_dir_all(data(0).join("log")).unwrap();
+    for part in ["log", "state", "snapshots"] {
+        fs::remove_dir_all(data(1).join(part)).unwrap();
+    }
+    plan
+}
+
+/// After a clean stop, a member knows where its log has ended.
+#[derive(Clone, Copy)]
+enum Stop {
+    Clean,
+    Kill,
+}
+
+async fn assert_all_have_the_key(plan: &Plan) {
+    plan.healthy().await;
+    for client in &plan.clients {
+        assert!(ctl(&["--endpoints", client, "get", "key"]).await.assert_success().contains("kept"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_without_logs_find_the_writes_in_each_others_states() {
+    let directory = Directory::new();
+    let plan = only_copy_in_a_state(&directory, Stop::Clean).await;
+    let _members = [0, 1, 2].map(|index| plan.start(index, &directory.path().join(Plan::name(index))));
+    assert_all_have_the_key(&plan).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn accepted_loss_keeps_the_writes_of_a_member_that_waits_for_its_log() {
+    let directory = Directory::new();
+    let plan = only_copy_in_a_state(&directory, Stop::Kill).await;
+    let data = |index| directory.path().join(Plan::name(index));
+    let members = [0, 1, 2].map(|index| plan.start(index, &data(index)));
+    eventually!(members[..2].iter().all(|member| member.log().contains("accept-loss"))).await;
+
+    ctl(&["accept-loss", data(1).to_str().unwrap()]).await.assert_success();
+    assert_all_have_the_key(&plan).await;
 }

@@ -50,7 +50,11 @@ impl Transport for NodeTransport {
             let from = self.address;
             let options =
                 RequestOptions { from, to, member: None, time: INTRODUCE_TIMEOUT, kind: "introduce" };
-            self.net.call(options, |node| async move { Ok(node.introduce_for_peer()) }.boxed()).await
+            match self.net.call(options, |node| async move { Ok(node.introduce_for_peer()) }.boxed()).await {
+                // The request has reached the machine, and no member runs there.
+                Err(refused @ PeerError::Unreachable(_)) => self.net.waiting(to).ok_or(refused),
+                outcome => outcome,
+            }
         })
     }
 

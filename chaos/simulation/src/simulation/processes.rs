@@ -39,6 +39,8 @@ impl Simulation {
     /// Kills a member, which stays down until it is started.
     pub(crate) fn shut_down(&mut self, address: Address) {
         self.crash(address, false);
+        // A member whose start waits responds between two attempts, too.
+        self.net.leave(address);
         self.hosts[address].restart_at = None;
     }
 
@@ -89,11 +91,17 @@ impl Simulation {
                     self.net.note(format_args!("{address} has started"));
                     self.check_doubt(address);
                 }
-                ProcessEvent::StartFailed(error) if self.may_exit => {
-                    self.note_exit(address, error.to_string())
+                ProcessEvent::StartFailed(error) => {
+                    if self.may_exit {
+                        self.note_exit(address, error.to_string());
+                    } else {
+                        self.handle_failed_start(address, &error);
+                    }
+                    if let Some(introduction) = error.introduction() {
+                        self.net.join_waiting(address, introduction.clone());
+                    }
                 }
                 ProcessEvent::Ended(reason) if self.may_exit => self.note_exit(address, reason.to_string()),
-                ProcessEvent::StartFailed(error) => self.handle_failed_start(address, &error),
                 ProcessEvent::Ended(reason) => self.handle_stop(address, &reason),
                 ProcessEvent::Crashed(point) => {
                     self.net.note(format_args!("{address} has reached the crash point {point}"));
@@ -139,7 +147,7 @@ impl Simulation {
                 | StartError::LostLog { .. }
                 | StartError::LostData { .. }
                 | StartError::NoSnapshot { .. }
-                | StartError::Waiting(_)
+                | StartError::Waiting { .. }
         );
         if self.may_refuse && is_refusal {
             self.refusals.insert(error.to_string());

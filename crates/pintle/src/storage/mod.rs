@@ -8,6 +8,7 @@ pub(crate) mod etcd_data_dir;
 pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod metrics;
+mod peer_urls;
 mod profiles;
 mod threads;
 pub(crate) mod tls;
@@ -24,6 +25,7 @@ use crate::systemd;
 use crate::telemetry;
 use crate::umask;
 use futures_util::future::join_all;
+use peer_urls::PeerUrls;
 use pintle_archive::HistoryLimits;
 use pintle_command::failure::{Failure, failed};
 use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
@@ -122,8 +124,8 @@ struct Member {
     /// Listeners for clients. They end when `leaving` is cancelled, and requests under way are finished.
     clients: JoinSet<Result<(), Failure>>,
     leaving: CancellationToken,
-    /// Listeners for members. They end when `stopped` is cancelled, and requests under way are finished.
-    peers: JoinSet<Result<(), Failure>>,
+    /// Listeners for members. They end when `stopped` is cancelled.
+    peers: PeerUrls,
     stopped: CancellationToken,
     /// Listeners for metrics, and other tasks. They end last.
     serving: JoinSet<Result<(), Failure>>,
@@ -164,7 +166,11 @@ impl Member {
             }
         }
 
-        let Some(node) = start_node(&options, &peer_transport, stop).await? else { return Ok(None) };
+        let stopped = CancellationToken::new();
+        let mut peers = PeerUrls::new(peers, peer_tls.clone(), stopped.clone());
+        let Some(node) = start_node(&options, &peer_transport, &mut peers, stop).await? else {
+            return Ok(None);
+        };
         node.set_strict_reconfig_check(args.strict_reconfig_check).await;
         let mut member = Member {
             _exported: metrics::export(&node),
@@ -173,8 +179,8 @@ impl Member {
             archived: CancellationToken::new(),
             clients: JoinSet::new(),
             leaving: CancellationToken::new(),
-            peers: JoinSet::new(),
-            stopped: CancellationToken::new(),
+            peers,
+            stopped,
             serving: JoinSet::new(),
         };
 
@@ -208,12 +214,7 @@ impl Member {
             }
         }
 
-        let routes = pintle_raftstore::peers::routes(member.node.clone());
-        for listener in peers {
-            tracing::info!(url = listener.url, "serving members");
-            let stop = member.stopped.clone();
-            member.peers.spawn(serve_url(listener, peer_tls.clone(), routes.clone(), stop));
-        }
+        member.peers.serve(member.node.clone());
         for listener in secure_metrics_listeners {
             let pages = metrics::secure_pages(member.node.clone());
             member.serving.spawn(serve_url(listener, client_tls.clone(), pages, member.stopped.clone()));
@@ -264,7 +265,7 @@ impl Member {
             () = stop.cancelled() => Ok(()),
             reason = self.node.failure() => Err(self.failure(&reason)),
             Some(ended) = self.clients.join_next() => ended.map_err(failed).and_then(|ended| ended),
-            Some(ended) = self.peers.join_next() => ended.map_err(failed).and_then(|ended| ended),
+            Some(ended) = self.peers.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
         };
 
@@ -287,7 +288,7 @@ impl Member {
 
         // A slow follower may still forward writes. If its connection broke, it could not send them to the new leader.
         self.stopped.cancel();
-        if timeout(PEER_DRAIN_MAX, self.peers.join_all()).await.is_err() {
+        if timeout(PEER_DRAIN_MAX, self.peers.serving.join_all()).await.is_err() {
             tracing::debug!("closing the connections of members that don't respond");
         }
 
@@ -300,6 +301,7 @@ impl Member {
 async fn start_node(
     options: &Options,
     transport: &dyn Transport,
+    peers: &mut PeerUrls,
     stop: &CancellationToken,
 ) -> Result<Option<Node>, Failure> {
     let is_joining = options.existing && !options.directory.join(MEMBER_FILE).exists();
@@ -311,7 +313,8 @@ async fn start_node(
     loop {
         match Node::start(options.clone(), transport).await {
             Err(error) if error.awaits_other_members() => {
-                tracing::warn!(%error, "can't start yet; trying again")
+                tracing::warn!(%error, "can't start yet; trying again");
+                peers.serve_waiting(&error);
             }
             started => return started.map(Some).map_err(start_failure),
         }

@@ -45,9 +45,9 @@ pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
         (ExpectedStart::Starts(_), false) => {
             Err(failed("some files are damaged; the member starts without them"))
         }
-        (ExpectedStart::NeedsOthers(_), false) => {
-            Err(failed("some files are damaged; the member repairs itself if other members run"))
-        }
+        (ExpectedStart::NeedsOthers(_), false) => Err(failed(
+            "some files are damaged; the member repairs itself if other members have its data, and otherwise asks you",
+        )),
         (ExpectedStart::Fails(_), false) => {
             Err(failed("some files are damaged; the member can't start without intervention"))
         }

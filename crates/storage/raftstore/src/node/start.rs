@@ -14,6 +14,7 @@ use crate::raft::{Consensus, ConsensusError, DiskQuota, Member, Peers, RaftTimeo
 use crate::store::{self, Store};
 use futures_util::future::BoxFuture;
 use pintle_storage::Limits;
+use pintle_wire::pintle::peer::IntroduceResponse;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::num::NonZeroU32;
@@ -132,9 +133,14 @@ pub enum StartError {
          members of --initial-cluster. If there are none, restore a backup"
     )]
     NoIdentity(DataDirError),
-    /// The member can't open its files without the other members. Contains what it misses, and the choices.
-    #[error("{0}")]
-    Waiting(String),
+    /// The member can't open its files without the other members.
+    #[error("{advice}")]
+    Waiting {
+        /// What it misses, and the choices.
+        advice: String,
+        /// See [`StartError::introduction`].
+        introduction: Option<Box<IntroduceResponse>>,
+    },
     /// The only member of a cluster has lost its whole log.
     #[error(
         "{} is empty, but member {member:x} has had a log, and its cluster has no other member. If the log is on another \
@@ -236,7 +242,7 @@ impl StartError {
             | StartError::LostLog { .. }
             | StartError::LostData { .. }
             | StartError::LostEntries { .. }
-            | StartError::Waiting(_)
+            | StartError::Waiting { .. }
             | StartError::NoIdentity(_)
             | StartError::NotAdded(_)
             | StartError::NoResponse(_)
@@ -247,7 +253,13 @@ impl StartError {
 
     /// Whether a repair needs other members that do not respond yet. The start should be repeated until they do.
     pub fn awaits_other_members(&self) -> bool {
-        matches!(self, StartError::Waiting(_) | StartError::NoSnapshot { has_others: true, .. })
+        matches!(self, StartError::Waiting { .. } | StartError::NoSnapshot { has_others: true, .. })
+    }
+
+    /// What the surveys of other members must get from this one until it starts. Its state may have writes that the
+    /// others lack, and they may be waiting for its response in turn.
+    pub fn introduction(&self) -> Option<&IntroduceResponse> {
+        if let StartError::Waiting { introduction, .. } = self { introduction.as_deref() } else { None }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::connection::{PeerConnection, TlsAdvice};
 use super::credentials::Credentials;
 use super::reachability::{Contact, Reachability};
+use super::responder::introduction_in;
 use super::traffic::{CountedTransport, PeerTraffic};
 use super::{
     ConfigError, HASH_TIMEOUT, HISTORY_TIMEOUT, INTRODUCE_TIMEOUT, MESSAGE_MAX, PeerTls, REQUEST_TIMEOUT,
@@ -87,7 +88,7 @@ impl raft::Transport for GrpcTransport {
 
             match timeout(INTRODUCE_TIMEOUT, client.introduce(wire::IntroduceRequest {})).await {
                 Ok(Ok(response)) => Ok(response.into_inner()),
-                Ok(Err(status)) => Err(read_status(&status, self.advice)),
+                Ok(Err(status)) => introduction_in(&status).ok_or_else(|| read_status(&status, self.advice)),
                 Err(_) => Err(PeerError::TimedOut),
             }
         })

@@ -12,18 +12,19 @@ use pintle_wire::pintle::peer::peer_server::{Peer, PeerServer};
 use pintle_wire::pintle::raft::Vote;
 use std::sync::Arc;
 use tonic::metadata::MetadataMap;
-use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
-/// Returns the services of `node` for other members, to serve on the peer URLs.
-pub fn routes(node: Node) -> Routes {
+/// The gRPC service of a running member.
+pub(super) type RunningService = CountedService<PeerServer<PeerService>>;
+
+pub(super) fn service(node: Node) -> RunningService {
     let service = PeerServer::new(PeerService { access: Arc::new(PeerAccess::new(node.clone())) })
         .max_decoding_message_size(MESSAGE_MAX)
         .max_encoding_message_size(RESPONSE_MAX);
-    Routes::new(CountedService::new(service, node))
+    CountedService::new(service, node)
 }
 
-struct PeerService {
+pub(super) struct PeerService {
     access: Arc<PeerAccess>,
 }
 

@@ -38,7 +38,7 @@ pub use consensus::{
     Consensus, ConsensusError, DiskStall, Leadership, LogFault, MemberStatus, Progress, RaftTimeouts,
 };
 pub use disk_quota::{DiskQuota, ReservedSpace};
-pub(crate) use initial_state::{InitialRaftState, members};
+pub(crate) use initial_state::{InitialRaftState, members, voter_sets};
 pub use leader_contact::Lag;
 pub(crate) use lockstep_stream::{LockstepStream, lockstep_requests};
 pub(crate) use log_identity::are_of_one_log;

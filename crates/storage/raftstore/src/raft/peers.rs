@@ -59,7 +59,7 @@ pub enum Rejection {
 
 /// Creates the connections of a member. A member that does not know its ID yet can only introduce itself.
 pub trait Transport: Debug + Send + Sync {
-    /// Asks the member at one of `urls` for the members of its cluster.
+    /// Asks the member at one of `urls` for the members of its cluster. A member that waits for its log responds only to this.
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, IntroduceResponse>;
     /// Connections of a member with this ID to all others in the cluster.
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers>;

@@ -289,7 +289,9 @@ impl Members {
             ..Default::default()
         };
         let clients = etcd_api::routes(node.clone(), options);
-        let members = peers::routes(node.clone());
+        let responder = peers::Responder::default();
+        responder.pass_to(node.clone());
+        let members = responder.routes();
         let served = [(client_socket, clients), (peer_socket, members)];
         for ((socket, routes), tls) in served.into_iter().zip(listener_tls) {
             let stop = closing.clone();

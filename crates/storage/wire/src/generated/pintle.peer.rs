@@ -32,6 +32,8 @@ pub struct LogStatus {
     pub token_hash: u64,
     #[prost(message, repeated, tag = "8")]
     pub voter_sets: ::prost::alloc::vec::Vec<super::raft::Voters>,
+    #[prost(bool, tag = "9")]
+    pub awaits_log: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MembersRequest {}

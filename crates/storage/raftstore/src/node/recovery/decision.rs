@@ -223,7 +223,7 @@ pub fn decide(state: State, facts: &Facts, event: Event<'_>) -> (State, Action) 
 
         (New | Rejoining, Event::Surveyed(survey)) => join(state, facts, survey),
         (Member | InDoubt(_), Event::LogReverted) => (Rejoining, Action::Continue),
-        (Member | InDoubt(_), Event::Starting(survey)) if survey.report_of(facts, facts.member).is_some() => {
+        (Member | InDoubt(_), Event::Starting(survey)) if survey.runs_elsewhere(facts) => {
             (state, Action::Refuse(Refusal::Duplicate))
         }
         (Member | InDoubt(_), Event::Starting(survey) | Event::Surveyed(survey))

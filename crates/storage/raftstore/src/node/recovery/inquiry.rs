@@ -125,6 +125,7 @@ impl Recovery {
             has_same_token: log.token_hash == token_hash(&self.identity().token),
             is_fresh: response.fresh,
             is_in_raft: !log.is_unproven,
+            awaits_log: log.awaits_log,
             last: log.last.map(entry_id).unwrap_or_default(),
             damaged_through: log.damaged_through.map(entry_id),
             members: response.members.iter().map(listing).collect(),

@@ -6,11 +6,11 @@
 //! 4. A member does not guess what the operator meant.
 //!
 //! ```text
-//! identify, open   events of a start          decision   (state, event) -> (state, action), a pure function
-//! running          events of a running member survey     what the other members say, as plain data
-//! frozen           after damage was found     inquiry    the requests to the other members
-//! fence            no writes to other files   advice     what a waiting member tells the operator
-//! stamps           which files are its own
+//! identify, open   events of a start          decision       (state, event) -> (state, action), a pure function
+//! running          events of a running member survey         what the other members say, as plain data
+//! frozen           after damage was found     inquiry        the requests to the other members
+//! fence            no writes to other files   introduction   what this member tells the others
+//! stamps           which files are its own    advice         what a waiting member tells the operator
 //! ```
 
 mod advice;
@@ -20,6 +20,7 @@ mod fetch;
 mod frozen;
 mod identify;
 mod inquiry;
+mod introduction;
 pub(crate) mod open;
 mod running;
 pub(crate) mod stamps;

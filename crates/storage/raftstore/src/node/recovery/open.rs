@@ -10,7 +10,7 @@
 
 use super::inquiry::Confirm;
 use super::stamps::{Leftover, Stamps};
-use super::{Action, Event, Facts, Loss, Reason, Recovery, Report, State, Survey, decide};
+use super::{Action, Event, Loss, Reason, Recovery, State, Survey, decide};
 use crate::compression::Compression;
 use crate::disk::{DiskError, Volume};
 use crate::executor::{self, BlockingTask};
@@ -97,7 +97,7 @@ impl Recovery {
         }
 
         let (loss, description) = self.loss_in(&found);
-        let state = self.judge(loss, description.as_deref()).await?;
+        let state = self.judge(loss, description.as_deref(), Some(&found.store)).await?;
         self.state.send_replace(state);
 
         let member = self.identity().member;
@@ -136,7 +136,7 @@ impl Recovery {
                         is_sole_member,
                         ..Loss::default()
                     };
-                    self.judge(loss, Some(&description)).await?;
+                    self.judge(loss, Some(&description), None).await?;
                     unreadable = Unreadable::SetAside;
                 }
                 Err(Interruption::Leftover(leftover)) => self.set_leftover_aside(storage, leftover).await?,
@@ -163,7 +163,8 @@ impl Recovery {
         let survey = self.survey(Vec::new(), Confirm::Always).await;
         self.check_still_member(&survey)?;
         if !survey.has_healthy_majority(&self.facts()) {
-            return Err(StartError::Waiting(format!("no healthy majority responds, and {leftover}")));
+            let advice = format!("no healthy majority responds, and {leftover}");
+            return Err(StartError::Waiting { advice, introduction: None });
         }
 
         tracing::warn!(file = leftover.name, "setting aside a file that is ahead of the log");
@@ -225,7 +226,12 @@ impl Recovery {
     }
 
     /// Returns the state in which the member goes on after this loss. After an error, its files are as they were.
-    async fn judge(&self, loss: Loss, description: Option<&str>) -> Result<State, StartError> {
+    async fn judge(
+        &self,
+        loss: Loss,
+        description: Option<&str>,
+        store: Option<&Store>,
+    ) -> Result<State, StartError> {
         let mut facts = self.facts();
         // An ID that this start has adopted has promised nothing, and a majority has just committed its claim.
         if self.state() == State::Member && facts.claimed.is_some() {
@@ -236,9 +242,18 @@ impl Recovery {
         let accepted = description.map_or(Ok(false), |description| self.member_file.is_accepted(description));
         facts.is_loss_accepted =
             accepted.map_err(|source| DataDirError::Io { path: data_dir.clone(), source })?;
-        let needs_survey = loss.may_return && loss.entries.is_some() && !loss.is_sole_member;
-        let survey =
-            if needs_survey { self.survey_with_own_loss(&facts, loss).await? } else { Survey::default() };
+
+        let mut survey = Survey::default();
+        let mut introduction = None;
+        if loss.may_return && loss.entries.is_some() && !loss.is_sole_member {
+            survey = self.survey(Vec::new(), Confirm::Always).await;
+            self.check_still_member(&survey)?;
+
+            let own = self.introduce_without_log(store, loss).map_err(inconsistent)?;
+            survey.reports.push(self.report(facts.address, &own));
+            // A member without a state has nothing to offer. A new member would take its report for an empty cluster.
+            introduction = (!own.members.is_empty()).then(|| Box::new(own));
+        }
 
         let (next, action) = decide(self.state(), &facts, Event::LogRead(loss, &survey));
         if action == Action::Continue {
@@ -255,20 +270,13 @@ impl Recovery {
         }
         Err(match action {
             Action::Wait(reason) if !loss.is_sole_member => {
-                StartError::Waiting(format!("this member misses {lost}; {}", self.advice(reason, &survey)))
+                let advice = format!("this member misses {lost}; {}", self.advice(reason, &survey));
+                StartError::Waiting { advice, introduction }
             }
             Action::Wait(Reason::NoData) => StartError::LostData { data_dir, member: facts.member },
             _ if loss.is_log_missing => StartError::LostLog { data_dir, member: facts.member },
             _ => StartError::LostEntries { data_dir, loss: lost, is_read_error: loss.may_return },
         })
-    }
-
-    async fn survey_with_own_loss(&self, facts: &Facts, loss: Loss) -> Result<Survey, StartError> {
-        let mut survey = self.survey(Vec::new(), Confirm::Always).await;
-        self.check_still_member(&survey)?;
-
-        survey.reports.push(Report::of_unopened_log(facts, loss));
-        Ok(survey)
     }
 
     /// The directory keeps its ID until it has a new one, because the files with its vote may return.
@@ -281,7 +289,8 @@ impl Recovery {
             }
             (_, survey) => self.advice(Reason::NoMajority, &survey),
         };
-        Err(StartError::Waiting(format!("this member has lost its vote, so it needs a new ID; {advice}")))
+        let advice = format!("this member has lost its vote, so it needs a new ID; {advice}");
+        Err(StartError::Waiting { advice, introduction: None })
     }
 }
 

@@ -2,15 +2,12 @@
 
 use super::inquiry::Confirm;
 use super::{Action, Event, Facts, Recovery, State, Survey, decide};
-use crate::log::EntryId;
-use crate::node::identity::token_hash;
 use crate::node::start::initial_members;
 use crate::node::{DataDirError, FatalError, Inner, Node, NodeError};
 use crate::raft::{LogFault, PeerError, Rejection, members, wire_member};
 use futures_util::future::join_all;
 use pintle_storage::{Error, Reason};
-use pintle_wire::pintle::peer::{IntroduceResponse, LogStatus, MembersResponse};
-use pintle_wire::pintle::raft::{LogId, Voters};
+use pintle_wire::pintle::peer::MembersResponse;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -173,13 +170,13 @@ impl Inner {
         self.on_disk(|inner| write(&inner.recovery).map_err(io::Error::other)).await
     }
 
-    fn facts(&self) -> Facts {
+    pub(super) fn facts(&self) -> Facts {
         let facts = self.recovery.facts();
         Facts { has_data: facts.has_data || self.has_entries(), ..facts }
     }
 
     /// Whether there is more than the initial membership.
-    fn has_entries(&self) -> bool {
+    pub(super) fn has_entries(&self) -> bool {
         self.consensus.log_position().last.index > 0
     }
 
@@ -388,37 +385,6 @@ impl Inner {
         recorded
             .map(drop)
             .map_err(|error| Error::NotApplied(Reason::Unavailable(error.to_string().into())).into())
-    }
-
-    /// The response to the survey of another member.
-    pub(in crate::node) fn introduce(&self) -> IntroduceResponse {
-        let state = self.recovery.state();
-        let position = self.consensus.log_position();
-        let wire = |id: EntryId| LogId { term: id.term, index: id.index };
-        let voter_sets = self.consensus.voter_sets();
-        let log = LogStatus {
-            member: self.identity.member,
-            term: position.term,
-            last: Some(wire(position.last)),
-            voters: voter_sets.iter().flatten().copied().collect(),
-            voter_sets: voter_sets
-                .into_iter()
-                .map(|nodes| Voters { nodes: nodes.into_iter().collect() })
-                .collect(),
-            damaged_through: state.doubt().filter(|doubt| doubt.is_damage).map(|doubt| wire(doubt.through)),
-            is_unproven: !state.is_in_raft(),
-            token_hash: token_hash(&self.identity.token),
-        };
-
-        IntroduceResponse {
-            cluster: self.identity.cluster,
-            members: self.known_members().iter().map(|known| wire_member(known.id, &known.member)).collect(),
-            fresh: !self.has_entries()
-                && matches!(state, State::New | State::Member)
-                && !self.facts().has_data,
-            no_space: self.disk_quota.is_full(),
-            log: Some(log),
-        }
     }
 
     /// Returns the members, once a quorum has confirmed that this member has every committed entry. The member that

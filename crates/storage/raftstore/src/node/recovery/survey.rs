@@ -1,6 +1,6 @@
 //! What the members say about themselves, and what follows from that. `inquiry` collects these reports.
 
-use super::decision::{Facts, Loss, Reason};
+use super::decision::{Facts, Reason};
 use crate::log::EntryId;
 use std::collections::BTreeMap;
 
@@ -34,6 +34,8 @@ pub struct Report {
     pub is_fresh: bool,
     /// See [`State::is_in_raft`](super::State::is_in_raft).
     pub is_in_raft: bool,
+    /// Whether it has not started, because its log may return. It reports what it would have without that log.
+    pub awaits_log: bool,
     /// Its last entry.
     pub last: EntryId,
     /// The last entry that damage may have destroyed in its log.
@@ -61,19 +63,6 @@ pub struct Listing {
 }
 
 impl Report {
-    /// The own report of a member that has not opened its log. It has no entry, because its membership is unknown, and
-    /// must not count as the latest.
-    pub fn of_unopened_log(facts: &Facts, loss: Loss) -> Report {
-        Report {
-            address: facts.address,
-            cluster: facts.cluster,
-            member: facts.member,
-            is_in_raft: true,
-            damaged_through: loss.entries.map(|entries| entries.through),
-            ..Report::default()
-        }
-    }
-
     pub(super) fn listing(&self, id: u64) -> Option<&Listing> {
         self.members.iter().find(|listing| listing.id == id)
     }
@@ -92,6 +81,12 @@ impl Survey {
     /// The report of the member that takes part in Raft with this ID.
     pub(super) fn report_of<'a>(&'a self, facts: &'a Facts, id: u64) -> Option<&'a Report> {
         self.of_cluster(facts).find(|report| report.member == id && report.is_in_raft)
+    }
+
+    /// Whether another process has started with the ID of this member. One that waits for its log may be this process,
+    /// under a second name.
+    pub(super) fn runs_elsewhere(&self, facts: &Facts) -> bool {
+        self.report_of(facts, facts.member).is_some_and(|report| !report.awaits_log)
     }
 
     /// The report with the latest entry. That member knows the membership best.
