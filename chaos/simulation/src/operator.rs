@@ -32,7 +32,7 @@ pub(crate) enum MachineChange {
 }
 
 /// Work that the operator repeats until it is done.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Job {
     /// Add a voter on this machine.
     Add(Address),
@@ -128,14 +128,13 @@ impl Operator {
 
     /// Adds a member, and waits until it votes.
     async fn add_voter(&mut self, address: Address, is_learner: bool) {
-        let id = loop {
-            if let Some(added) = self.add(address, is_learner).await {
-                break added.id;
-            }
+        while self.add(address, is_learner).await.is_none() {
             sleep(RETRY_INTERVAL).await;
-        };
+        }
 
-        while self.members().await.iter().any(|member| member.id == id && member.is_learner) {
+        // A member whose first start was interrupted may have got another ID.
+        let is_waiting = |member: &MemberStatus| machine(member) == Some(address) && member.is_learner;
+        while let Some(MemberStatus { id, .. }) = self.members().await.into_iter().find(is_waiting) {
             sleep(RETRY_INTERVAL).await;
             if is_learner {
                 self.call(move |node| async move { node.promote_member(id).await }).await;

@@ -198,7 +198,9 @@ impl Mishaps {
         self.maybe_change_members()?;
         for victim in &victims {
             self.stop(*victim)?;
-            let disk = substitute(self.disk(others[0]));
+            // On a machine that has left the cluster, nothing tells a copy from a member that has moved there.
+            let is_leaving = self.simulation().pending.lock().jobs.contains(&Job::Remove(*victim));
+            let disk = if is_leaving { Disk::default() } else { substitute(self.disk(others[0])) };
             volumes.push(self.mount(*victim, disk));
         }
         self.start(&victims);
