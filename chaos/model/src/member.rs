@@ -79,7 +79,7 @@ impl World {
         let dir = &mut self.machines[member].dir;
         let had_id = dir.state.is_in_raft();
         dir.state = state;
-        dir.is_loss_accepted &= state.doubt().is_some();
+        dir.is_loss_accepted &= state.doubt().is_some() && !action.ends_acceptance();
 
         match action {
             Action::Continue | Action::Wait(_) | Action::Found => {}

@@ -152,6 +152,36 @@ async fn a_member_stops_when_it_has_a_write_whose_loss_the_others_have_accepted(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_acceptance_does_not_cover_a_voter_that_fails_later() {
+    let mut cluster = Cluster::start(3).await;
+    let holder = cluster.leader().await;
+    let (damaged, lagging) = ((holder + 1) % 3, (holder + 2) % 3);
+    let [holder_id, damaged_id, lagging_id] =
+        [holder, damaged, lagging].map(|index| cluster.node(index).identity().member);
+    cluster.node(lagging).linearize().await.unwrap();
+    cluster.kill(lagging).await;
+    cluster.node(holder).put(put("precious", PRECIOUS)).await.unwrap();
+    cluster.kill(damaged).await;
+
+    // Surveys still reach the holder, but it can't pass its write on.
+    cluster.transport.cut(holder_id, damaged_id);
+    cluster.transport.cut(holder_id, lagging_id);
+    cluster.damage(damaged);
+    cluster.restart(damaged).await.unwrap();
+    cluster.restart(lagging).await.unwrap();
+
+    cluster.accept_loss(damaged).unwrap();
+    eventually!(!cluster.disks[damaged].root.list().unwrap().contains(&"accepted-loss".to_owned())).await;
+    cluster.kill(holder).await;
+    eventually!(cluster.node(damaged).doubt().is_some_and(|doubt| doubt.contains("accept-loss"))).await;
+
+    cluster.transport.heal();
+    cluster.restart(holder).await.unwrap();
+    eventually!(cluster.node(damaged).linearize().await.is_ok()).await;
+    assert_eq!(count_keys(cluster.node(damaged), get("precious")).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_single_member_refuses_to_start_until_its_loss_is_accepted() {
     let mut cluster = Cluster::start(1).await;
     cluster.node(0).put(put("early", "1")).await.unwrap();

@@ -88,6 +88,11 @@ impl MemberFile {
         }
 
         // Only now: a crash in between must not ask the operator again.
+        self.end_acceptance()
+    }
+
+    /// Makes any further loss need the operator again. Blocks.
+    pub(super) fn end_acceptance(&self) -> Result<(), DataDirError> {
         let removed = remove_if_exists(&*self.directory, ACCEPTED_LOSS_FILE);
         removed.map_err(|source| DataDirError::Io { path: ACCEPTED_LOSS_FILE.into(), source })
     }

@@ -150,6 +150,14 @@ pub enum Action {
     Refuse(Refusal),
 }
 
+impl Action {
+    /// Whether an operator's acceptance of a loss is used up. The member now relies on a voter that has responded. If
+    /// that one fails, more would be lost than the operator has agreed to.
+    pub fn ends_acceptance(self) -> bool {
+        self == Action::Wait(Reason::CatchingUp)
+    }
+}
+
 /// A member of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberKey {

@@ -145,6 +145,9 @@ impl Inner {
             }
         }
 
+        if action.ends_acceptance() && facts.is_loss_accepted {
+            self.store(|recovery| recovery.member_file.end_acceptance()).await?;
+        }
         if let Action::Refuse(refusal) = action {
             self.fail(refusal.error(self.identity.member));
         }
