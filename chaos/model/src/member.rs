@@ -79,7 +79,7 @@ impl World {
         let dir = &mut self.machines[member].dir;
         let had_id = dir.state.is_in_raft();
         dir.state = state;
-        dir.is_loss_accepted &= state.doubt().is_some() && !action.ends_acceptance();
+        dir.is_loss_accepted &= state.doubt().is_some();
 
         match action {
             Action::Continue | Action::Wait(_) | Action::Found => {}
@@ -162,7 +162,7 @@ impl World {
                 .map(|peer| peer.id.into())
                 .collect(),
             recorded_index: dir.recorded as u64,
-            is_loss_accepted: dir.is_loss_accepted,
+            accepted_after: dir.is_loss_accepted.then(EntryId::default),
             ..Facts::default()
         }
     }

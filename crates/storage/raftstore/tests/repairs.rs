@@ -170,10 +170,19 @@ async fn an_acceptance_does_not_cover_a_voter_that_fails_later() {
     cluster.restart(damaged).await.unwrap();
     cluster.restart(lagging).await.unwrap();
 
+    let says =
+        |cluster: &Cluster, words| cluster.node(damaged).doubt().is_some_and(|doubt| doubt.contains(words));
+    eventually!(says(&cluster, "it gets the committed entries")).await;
+
+    // The holder fails before the member has seen the acceptance.
+    cluster.kill(damaged).await;
     cluster.accept_loss(damaged).unwrap();
-    eventually!(!cluster.disks[damaged].root.list().unwrap().contains(&"accepted-loss".to_owned())).await;
     cluster.kill(holder).await;
-    eventually!(cluster.node(damaged).doubt().is_some_and(|doubt| doubt.contains("accept-loss"))).await;
+    cluster.restart(damaged).await.unwrap();
+
+    // An acceptance takes effect when a silent voter has had 25 seconds to start.
+    tokio::time::sleep(std::time::Duration::from_secs(28)).await;
+    eventually!(says(&cluster, "accept-loss")).await;
 
     cluster.transport.heal();
     cluster.restart(holder).await.unwrap();

@@ -16,6 +16,7 @@ use super::recovery::State;
 use super::repairs::Part;
 use super::restore_guard;
 use crate::files::{Files, peek_small_file, read_small_file};
+use crate::log::EntryId;
 use crate::raft::Doubt;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -83,6 +84,9 @@ pub(crate) struct MemberJson {
     /// What the member has reported as possibly lost. An operator can accept that loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) loss: Option<String>,
+    /// The last entry that a voter had in the latest survey about that loss. An acceptance gives up only later ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) remaining: Option<EntryId>,
     /// The damaged part for which the member has stopped, so that its next start repairs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) repairing: Option<Part>,
@@ -138,6 +142,7 @@ impl MemberJson {
         self.doubt = state.doubt();
         if self.doubt.is_none() {
             self.loss = None;
+            self.remaining = None;
         }
     }
 

@@ -3,10 +3,11 @@
 
 use super::data_dir::DataDirError;
 use super::local_data_dir::LocalDataDir;
-use super::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
+use super::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile, MemberJson};
 use super::recovery::State;
 use super::recovery::stamps::Stamps;
 use crate::files::{Files, SystemFiles, read_small_file, remove_if_exists};
+use crate::log::EntryId;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::os::unix::fs::{MetadataExt, chown};
@@ -14,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The file with which an operator accepts a loss. It repeats the description of that loss, so it accepts no other one.
+/// A last line has the [`remaining`](MemberJson::remaining) entry of that moment.
 pub(crate) const ACCEPTED_LOSS_FILE: &str = "accepted-loss";
 
 /// A part of the data directory.
@@ -69,15 +71,20 @@ impl MemberFile {
         self.contents().repairs.get(&part).copied().unwrap_or_default()
     }
 
-    /// Whether an operator has accepted the loss that is described as `loss`. Blocks.
-    pub(crate) fn is_accepted(&self, loss: &str) -> io::Result<bool> {
-        let accepted = read_small_file(&*self.directory, ACCEPTED_LOSS_FILE)?;
-        Ok(accepted.is_ok_and(|accepted| accepted == loss.as_bytes()))
+    /// If an operator has accepted the loss that is described as `loss`, the last entry that must remain. Blocks.
+    pub(crate) fn acceptance_of(&self, loss: &str) -> io::Result<Option<EntryId>> {
+        let Ok(accepted) = read_small_file(&*self.directory, ACCEPTED_LOSS_FILE)? else { return Ok(None) };
+        Ok(match accepted.strip_prefix(loss.as_bytes()) {
+            None => None,
+            Some([]) => Some(EntryId::default()),
+            // A file that is still being written accepts nothing yet.
+            Some(remaining) => serde_json::from_slice(remaining).ok(),
+        })
     }
 
-    /// Whether an operator has accepted the loss that the member has reported last. Blocks.
-    pub(super) fn is_loss_accepted(&self) -> io::Result<bool> {
-        self.contents().loss.map_or(Ok(false), |loss| self.is_accepted(&loss))
+    /// The same for the loss that the member has reported last. Blocks.
+    pub(super) fn acceptance(&self) -> io::Result<Option<EntryId>> {
+        self.contents().loss.map_or(Ok(None), |loss| self.acceptance_of(&loss))
     }
 
     /// Stores the state of recovery. The acceptance of a loss ends with the doubt. Blocks.
@@ -88,11 +95,6 @@ impl MemberFile {
         }
 
         // Only now: a crash in between must not ask the operator again.
-        self.end_acceptance()
-    }
-
-    /// Makes any further loss need the operator again. Blocks.
-    pub(super) fn end_acceptance(&self) -> Result<(), DataDirError> {
         let removed = remove_if_exists(&*self.directory, ACCEPTED_LOSS_FILE);
         removed.map_err(|source| DataDirError::Io { path: ACCEPTED_LOSS_FILE.into(), source })
     }
@@ -155,11 +157,16 @@ pub fn accept_loss_in(directory: Arc<dyn Files>, path: &Path) -> Result<Option<S
     if member_file.identity().is_none() {
         return Err(member_file.unreadable());
     }
-    let Some(loss) = member_file.contents().loss else { return Ok(None) };
+    let MemberJson { loss: Some(loss), remaining, .. } = member_file.contents() else { return Ok(None) };
 
     let write = || {
+        let mut text = loss.clone();
+        if let Some(remaining) = remaining {
+            text = format!("{loss}\n{}", serde_json::to_string(&remaining)?);
+        }
+
         let file = directory.create(ACCEPTED_LOSS_FILE, 0)?;
-        file.write_at(loss.as_bytes(), 0)?;
+        file.write_at(text.as_bytes(), 0)?;
         file.sync()?;
         directory.sync()
     };

@@ -302,7 +302,7 @@ impl FoundState {
         let has_other_members = member.state() != State::Alone && self.members.is_none();
         if has_no_peers(member, self.members.map(|(_, count)| count), has_other_members) {
             if let Some(loss) = known_loss(log, &salvage, member)
-                && !member_file.is_accepted(&loss)?
+                && member_file.acceptance_of(&loss)?.is_none()
             {
                 let missing = Loss { last: salvage.last, is_log_missing: log.is_empty(), ..Loss::default() };
                 if missing.is_total() {

@@ -85,7 +85,10 @@ impl Recovery {
             if !report.is_in_raft && !report.is_fresh {
                 problems.insert(report.address, "it has lost data, too".to_owned());
             } else if report.awaits_log {
-                problems.insert(report.address, "it waits for its own log".to_owned());
+                problems.insert(
+                    report.address,
+                    "it waits for its own log/, so follow the advice of that member first".to_owned(),
+                );
             } else if report.cluster != cluster && (report.is_fresh || !report.has_same_token) {
                 let problem = format!(
                     "it belongs to cluster {:x}, this member to {cluster:x}: --initial-cluster or \

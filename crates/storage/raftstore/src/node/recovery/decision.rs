@@ -61,8 +61,8 @@ pub struct Facts {
     pub recorded_peers: Vec<u64>,
     /// The log index of that membership.
     pub recorded_index: u64,
-    /// Whether an operator has accepted the loss that the member has reported.
-    pub is_loss_accepted: bool,
+    /// An operator has accepted the loss of the entries after this one, which a voter had at that time.
+    pub accepted_after: Option<EntryId>,
 }
 
 /// Something that a member has found out.
@@ -148,14 +148,6 @@ pub enum Action {
     Restart,
     /// It exits, and leaves its files as they are.
     Refuse(Refusal),
-}
-
-impl Action {
-    /// Whether an operator's acceptance of a loss is used up. The member now relies on a voter that has responded. If
-    /// that one fails, more would be lost than the operator has agreed to.
-    pub fn ends_acceptance(self) -> bool {
-        self == Action::Wait(Reason::CatchingUp)
-    }
 }
 
 /// A member of a cluster.
@@ -327,7 +319,7 @@ fn open_log(state: State, facts: &Facts, loss: Loss, survey: &Survey) -> (State,
         if loss.is_total() && survey.of_cluster(facts).all(|report| report.last.index == 0) {
             return (state, Action::Wait(Reason::NoData));
         }
-        if !facts.is_loss_accepted {
+        if facts.accepted_after.is_none() {
             return (state, Action::Wait(reason));
         }
     }
@@ -359,11 +351,15 @@ fn are_safe_elsewhere(entries: Doubt, facts: &Facts, survey: &Survey) -> bool {
 
 /// Gives up the entries in doubt that were never committed. After a power loss of all members, nobody may have them.
 fn narrow_doubt(doubt: Doubt, facts: &Facts, survey: &Survey) -> (State, Action) {
-    let narrowed = doubt.up_to(survey.last_entry(facts));
+    let last = survey.last_entry(facts);
+    let narrowed = doubt.up_to(last);
+    // If a voter has failed since the acceptance, more may be at stake than the operator has agreed to.
+    let is_accepted = facts.accepted_after.is_some_and(|remaining| last >= remaining);
+
     let next = match survey.check_no_commit_is_lost(facts) {
         Ok(()) => narrowed,
         // Other members in doubt then no longer count this one as damaged.
-        Err(Reason::SilentVoter | Reason::LostAfter(_)) if facts.is_loss_accepted => {
+        Err(Reason::SilentVoter | Reason::LostAfter(_)) if is_accepted => {
             Doubt { is_damage: false, ..narrowed }
         }
         Err(reason) => return (State::InDoubt(doubt), Action::Wait(reason)),

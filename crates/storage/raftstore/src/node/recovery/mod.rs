@@ -145,7 +145,7 @@ impl Recovery {
             claimed: *self.claimed.lock(),
             recorded_peers: peers.urls.into_keys().collect(),
             recorded_index: peers.index,
-            is_loss_accepted: false,
+            accepted_after: None,
         }
     }
 

@@ -239,8 +239,9 @@ impl Recovery {
         }
 
         let data_dir = self.data_dir.path();
-        let accepted = description.map_or(Ok(false), |description| self.member_file.is_accepted(description));
-        facts.is_loss_accepted =
+        let accepted =
+            description.map_or(Ok(None), |description| self.member_file.acceptance_of(description));
+        facts.accepted_after =
             accepted.map_err(|source| DataDirError::Io { path: data_dir.clone(), source })?;
 
         let mut survey = Survey::default();
@@ -265,7 +266,11 @@ impl Recovery {
 
         let lost = description.unwrap_or_default().to_owned();
         let acceptable = (action != Action::Wait(Reason::NoData)).then(|| lost.clone());
-        if let Err(error) = self.member_file.change(|contents| contents.loss = acceptable) {
+        let recorded = self.member_file.change(|contents| {
+            contents.loss = acceptable;
+            contents.remaining = (!loss.is_sole_member).then(|| survey.last_entry(&facts));
+        });
+        if let Err(error) = recorded {
             tracing::warn!(%error, "can't record the loss, so it can't be accepted yet");
         }
         Err(match action {

@@ -2,6 +2,7 @@
 
 use super::inquiry::Confirm;
 use super::{Action, Event, Facts, Recovery, State, Survey, decide};
+use crate::log::EntryId;
 use crate::node::start::initial_members;
 use crate::node::{DataDirError, FatalError, Inner, Node, NodeError};
 use crate::raft::{LogFault, PeerError, Rejection, members, wire_member};
@@ -145,9 +146,6 @@ impl Inner {
             }
         }
 
-        if action.ends_acceptance() && facts.is_loss_accepted {
-            self.store(|recovery| recovery.member_file.end_acceptance()).await?;
-        }
         if let Action::Refuse(refusal) = action {
             self.fail(refusal.error(self.identity.member));
         }
@@ -210,7 +208,10 @@ impl Inner {
                 // A voter that is only starting may still have the entries. Read errors make its start slow.
                 let start_time = self.resource_limits.scrub_rest + 10 * election;
                 let has_waited = survey.silent.is_empty() || all_responded.elapsed() > start_time;
-                facts.is_loss_accepted = has_waited && self.is_loss_accepted().await;
+                self.record_remaining(survey.last_entry(&facts)).await;
+                if has_waited {
+                    facts.accepted_after = self.acceptance().await;
+                }
             }
 
             let action = self.handle_with(facts, Event::Surveyed(&survey)).await;
@@ -229,11 +230,25 @@ impl Inner {
         }
     }
 
-    async fn is_loss_accepted(self: &Arc<Self>) -> bool {
-        let accepted = self.on_disk(|inner| inner.member_file.is_loss_accepted());
+    /// Records what an acceptance of the loss would have to keep. With a leader, there is nothing to accept.
+    async fn record_remaining(self: &Arc<Self>, last: EntryId) {
+        if self.consensus.has_leader_contact() {
+            return;
+        }
+
+        let record = move |recovery: &Recovery| {
+            recovery.member_file.change(|contents| contents.remaining = contents.loss.as_ref().map(|_| last))
+        };
+        if let Err(error) = self.store(record).await {
+            tracing::warn!(%error, "can't record which entries the other voters have");
+        }
+    }
+
+    async fn acceptance(self: &Arc<Self>) -> Option<EntryId> {
+        let accepted = self.on_disk(|inner| inner.member_file.acceptance());
         accepted.await.unwrap_or_else(|error| {
             tracing::warn!(%error, "can't find out whether an operator has accepted the loss");
-            false
+            None
         })
     }
 
