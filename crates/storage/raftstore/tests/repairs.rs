@@ -151,32 +151,59 @@ async fn a_member_stops_when_it_has_a_write_whose_loss_the_others_have_accepted(
     assert!(cluster.node(holder).range(&get("precious")).await.is_err());
 }
 
+/// When a member in doubt hears from the only voter that has a write.
+#[derive(Clone, Copy)]
+enum Contact {
+    BeforeAcceptance,
+    AfterAcceptance,
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn an_acceptance_does_not_cover_a_voter_that_fails_later() {
+async fn an_acceptance_does_not_cover_a_voter_that_has_just_responded() {
+    assert_failed_voter_is_awaited(Contact::BeforeAcceptance).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_acceptance_does_not_cover_a_voter_that_responds_later() {
+    assert_failed_voter_is_awaited(Contact::AfterAcceptance).await;
+}
+
+async fn assert_failed_voter_is_awaited(contact: Contact) {
     let mut cluster = Cluster::start(3).await;
     let holder = cluster.leader().await;
     let (damaged, lagging) = ((holder + 1) % 3, (holder + 2) % 3);
     let [holder_id, damaged_id, lagging_id] =
         [holder, damaged, lagging].map(|index| cluster.node(index).identity().member);
+    let says =
+        |cluster: &Cluster, words| cluster.node(damaged).doubt().is_some_and(|doubt| doubt.contains(words));
     cluster.node(lagging).linearize().await.unwrap();
     cluster.kill(lagging).await;
     cluster.node(holder).put(put("precious", PRECIOUS)).await.unwrap();
     cluster.kill(damaged).await;
+    cluster.kill(holder).await;
 
-    // Surveys still reach the holder, but it can't pass its write on.
+    // Surveys will still reach the holder, but it can't pass its write on.
     cluster.transport.cut(holder_id, damaged_id);
     cluster.transport.cut(holder_id, lagging_id);
     cluster.damage(damaged);
-    cluster.restart(damaged).await.unwrap();
     cluster.restart(lagging).await.unwrap();
+    cluster.restart(damaged).await.unwrap();
+    eventually!(says(&cluster, "accept-loss")).await;
 
-    let says =
-        |cluster: &Cluster, words| cluster.node(damaged).doubt().is_some_and(|doubt| doubt.contains(words));
+    // The member is stopped for the command, so that the command can't take effect too early.
+    if let Contact::AfterAcceptance = contact {
+        cluster.kill(damaged).await;
+        cluster.accept_loss(damaged).unwrap();
+        cluster.restart(holder).await.unwrap();
+        cluster.restart(damaged).await.unwrap();
+    } else {
+        cluster.restart(holder).await.unwrap();
+    }
     eventually!(says(&cluster, "it gets the committed entries")).await;
-
-    // The holder fails before the member has seen the acceptance.
     cluster.kill(damaged).await;
-    cluster.accept_loss(damaged).unwrap();
+    if let Contact::BeforeAcceptance = contact {
+        cluster.accept_loss(damaged).unwrap();
+    }
     cluster.kill(holder).await;
     cluster.restart(damaged).await.unwrap();
 

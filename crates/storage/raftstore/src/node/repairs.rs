@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The file with which an operator accepts a loss. It repeats the description of that loss, so it accepts no other one.
-/// A last line has the [`remaining`](MemberJson::remaining) entry of that moment.
+/// A last line has the [`remaining`](MemberJson::remaining) entry of that moment, or a later one that a voter has reported since.
 pub(crate) const ACCEPTED_LOSS_FILE: &str = "accepted-loss";
 
 /// A part of the data directory.
@@ -85,6 +85,18 @@ impl MemberFile {
     /// The same for the loss that the member has reported last. Blocks.
     pub(super) fn acceptance(&self) -> io::Result<Option<EntryId>> {
         self.contents().loss.map_or(Ok(None), |loss| self.acceptance_of(&loss))
+    }
+
+    /// Records the last entry that a voter has reported in a survey. No acceptance up to now gives that entry up. Blocks.
+    pub(super) fn record_remaining(&self, last: EntryId) -> io::Result<()> {
+        let Some(loss) = self.contents().loss else { return Ok(()) };
+        self.change(|contents| contents.remaining = Some(last)).map_err(io::Error::other)?;
+
+        if self.acceptance_of(&loss)?.is_some_and(|remaining| remaining < last) {
+            self.check_owner()?;
+            write_acceptance(&*self.directory, &loss, Some(last))?;
+        }
+        Ok(())
     }
 
     /// Stores the state of recovery. The acceptance of a loss ends with the doubt. Blocks.
@@ -159,17 +171,19 @@ pub fn accept_loss_in(directory: Arc<dyn Files>, path: &Path) -> Result<Option<S
     }
     let MemberJson { loss: Some(loss), remaining, .. } = member_file.contents() else { return Ok(None) };
 
-    let write = || {
-        let mut text = loss.clone();
-        if let Some(remaining) = remaining {
-            text = format!("{loss}\n{}", serde_json::to_string(&remaining)?);
-        }
-
-        let file = directory.create(ACCEPTED_LOSS_FILE, 0)?;
-        file.write_at(text.as_bytes(), 0)?;
-        file.sync()?;
-        directory.sync()
-    };
-    write().map_err(|source| DataDirError::Io { path: path.join(ACCEPTED_LOSS_FILE), source })?;
+    write_acceptance(&*directory, &loss, remaining)
+        .map_err(|source| DataDirError::Io { path: path.join(ACCEPTED_LOSS_FILE), source })?;
     Ok(Some(loss))
+}
+
+fn write_acceptance(directory: &dyn Files, loss: &str, remaining: Option<EntryId>) -> io::Result<()> {
+    let text = match remaining {
+        Some(remaining) => format!("{loss}\n{}", serde_json::to_string(&remaining)?),
+        None => loss.to_owned(),
+    };
+
+    let file = directory.create(ACCEPTED_LOSS_FILE, 0)?;
+    file.write_at(text.as_bytes(), 0)?;
+    file.sync()?;
+    directory.sync()
 }

@@ -61,7 +61,7 @@ pub struct Facts {
     pub recorded_peers: Vec<u64>,
     /// The log index of that membership.
     pub recorded_index: u64,
-    /// An operator has accepted the loss of the entries after this one, which a voter had at that time.
+    /// An operator has accepted the loss of the entries after this one, which a voter has reported at that time or since.
     pub accepted_after: Option<EntryId>,
 }
 

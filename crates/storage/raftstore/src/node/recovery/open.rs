@@ -258,6 +258,7 @@ impl Recovery {
 
         let (next, action) = decide(self.state(), &facts, Event::LogRead(loss, &survey));
         if action == Action::Continue {
+            self.record_remaining(&survey);
             return Ok(next);
         }
         if next == State::Rejoining && self.state() != next {
@@ -266,13 +267,10 @@ impl Recovery {
 
         let lost = description.unwrap_or_default().to_owned();
         let acceptable = (action != Action::Wait(Reason::NoData)).then(|| lost.clone());
-        let recorded = self.member_file.change(|contents| {
-            contents.loss = acceptable;
-            contents.remaining = (!loss.is_sole_member).then(|| survey.last_entry(&facts));
-        });
-        if let Err(error) = recorded {
+        if let Err(error) = self.member_file.change(|contents| contents.loss = acceptable) {
             tracing::warn!(%error, "can't record the loss, so it can't be accepted yet");
         }
+        self.record_remaining(&survey);
         Err(match action {
             Action::Wait(reason) if !loss.is_sole_member => {
                 let advice = format!("this member misses {lost}; {}", self.advice(reason, &survey));
@@ -282,6 +280,15 @@ impl Recovery {
             _ if loss.is_log_missing => StartError::LostLog { data_dir, member: facts.member },
             _ => StartError::LostEntries { data_dir, loss: lost, is_read_error: loss.may_return },
         })
+    }
+
+    /// Records what an acceptance of the loss has to keep, if the members were asked. Blocks.
+    fn record_remaining(&self, survey: &Survey) {
+        if !survey.reports.is_empty()
+            && let Err(error) = self.member_file.record_remaining(survey.last_entry(&self.facts()))
+        {
+            tracing::warn!(%error, "can't record which entries the other voters have");
+        }
     }
 
     /// The directory keeps its ID until it has a new one, because the files with its vote may return.

@@ -230,16 +230,9 @@ impl Inner {
         }
     }
 
-    /// Records what an acceptance of the loss would have to keep. With a leader, there is nothing to accept.
+    /// Records what an acceptance of the loss would have to keep.
     async fn record_remaining(self: &Arc<Self>, last: EntryId) {
-        if self.consensus.has_leader_contact() {
-            return;
-        }
-
-        let record = move |recovery: &Recovery| {
-            recovery.member_file.change(|contents| contents.remaining = contents.loss.as_ref().map(|_| last))
-        };
-        if let Err(error) = self.store(record).await {
+        if let Err(error) = self.on_disk(move |inner| inner.member_file.record_remaining(last)).await {
             tracing::warn!(%error, "can't record which entries the other voters have");
         }
     }
