@@ -7,6 +7,7 @@ use pintle_testkit::eventually;
 use pintle_tests::Directory;
 use pintle_tests::member::{Plan, ctl, start_single};
 use std::fs;
+use std::process::Command;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_repairs_a_deleted_log_without_a_supervisor() {
@@ -64,13 +65,22 @@ async fn only_copy_in_a_state(directory: &Directory, stops_second: Stop) -> Plan
 
     third.stop().await;
     eventually!(ctl(&["--endpoints", &plan.clients[0], "put", "key", "kept"]).await.code == Some(0)).await;
-    // The state database reaches its files some time after a write, but a defragmentation writes it at once.
-    ctl(&["--endpoints", &plan.clients[0], "defrag"]).await.assert_success();
     match stops_second {
         Stop::Clean => second.stop().await,
         Stop::Kill => drop(second),
     }
-    drop(first);
+
+    // The log of the second member may end with any entry, such as that of an election. The first one can apply a
+    // later entry only with the third one, whose directory then goes back to this moment.
+    let lagging = directory.path().join("lagging");
+    assert!(Command::new("cp").arg("-a").arg(data(2)).arg(&lagging).status().unwrap().success());
+    let third = plan.start(2, &data(2));
+    eventually!(ctl(&["--endpoints", &plan.clients[0], "put", "later", "1"]).await.code == Some(0)).await;
+    // The state database reaches its files some time after a write, but a defragmentation writes it at once.
+    ctl(&["--endpoints", &plan.clients[0], "defrag"]).await.assert_success();
+    drop((first, third));
+    fs::remove_dir_all(data(2)).unwrap();
+    fs::rename(lagging, data(2)).unwrap();
 
     fs::remove_dir_all(data(0).join("log")).unwrap();
     for part in ["log", "state", "snapshots"] {
