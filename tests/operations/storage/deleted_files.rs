@@ -344,7 +344,7 @@ async fn assert_has_keys(plan: &Plan, acknowledged: &[String]) {
 }
 
 /// Overwrites the files of a directory in place.
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     assert!(
         std::process::Command::new("cp").arg("-a").arg(from.join(".")).arg(to).status().unwrap().success()
     );

@@ -1,13 +1,12 @@
 //! Running programs that find damage in their files, and restart themselves to repair it.
 
-use super::deleted_files::has_last_format;
+use super::deleted_files::{copy, has_last_format};
 use crate::support::{all_keys, put};
 use pintle_storage::Storage;
 use pintle_testkit::eventually;
 use pintle_tests::Directory;
 use pintle_tests::member::{Plan, ctl, start_single};
 use std::fs;
-use std::process::Command;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_repairs_a_deleted_log_without_a_supervisor() {
@@ -73,7 +72,7 @@ async fn only_copy_in_a_state(directory: &Directory, stops_second: Stop) -> Plan
     // The log of the second member may end with any entry, such as that of an election. The first one can apply a
     // later entry only with the third one, whose directory then goes back to this moment.
     let lagging = directory.path().join("lagging");
-    assert!(Command::new("cp").arg("-a").arg(data(2)).arg(&lagging).status().unwrap().success());
+    copy(&data(2), &lagging);
     let third = plan.start(2, &data(2));
     eventually!(ctl(&["--endpoints", &plan.clients[0], "put", "later", "1"]).await.code == Some(0)).await;
     // The state database reaches its files some time after a write, but a defragmentation writes it at once.
