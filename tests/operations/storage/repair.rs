@@ -116,8 +116,12 @@ async fn accepted_loss_keeps_the_writes_of_a_member_that_waits_for_its_log() {
     let plan = only_copy_in_a_state(&directory, Stop::Kill).await;
     let data = |index| directory.path().join(Plan::name(index));
     let members = [0, 1, 2].map(|index| plan.start(index, &data(index)));
-    eventually!(members[..2].iter().all(|member| member.log().contains("accept-loss"))).await;
+    eventually!(members[0].log().contains("can't start yet") || members[0].log().contains("has caught up"))
+        .await;
 
-    ctl(&["accept-loss", data(1).to_str().unwrap()]).await.assert_success();
+    // If an election has followed the kill, the first state is known to have all lost entries, and nobody is asked.
+    let second = data(1);
+    let accept = ["accept-loss", second.to_str().unwrap()];
+    eventually!(members[1].log().contains("has caught up") || ctl(&accept).await.code == Some(0)).await;
     assert_all_have_the_key(&plan).await;
 }
