@@ -79,16 +79,21 @@ impl Recovery {
     /// A sentence for each member that is of no help, with a space before it.
     fn describe_absent(&self, survey: &Survey) -> String {
         let Facts { cluster, address: own_address, .. } = self.facts();
+        let awaits_own_log =
+            survey.reports.iter().any(|report| report.address == own_address && report.awaits_log);
         let mut problems = survey.silent.clone();
 
         for report in survey.reports.iter().filter(|report| report.address != own_address) {
             if !report.is_in_raft && !report.is_fresh {
                 problems.insert(report.address, "it has lost data, too".to_owned());
             } else if report.awaits_log {
-                problems.insert(
-                    report.address,
-                    "it waits for its own log/, so follow the advice of that member first".to_owned(),
-                );
+                // Two members that wait for their logs must not send the operator to each other.
+                let problem = if awaits_own_log {
+                    "it waits for its own log/, too"
+                } else {
+                    "it waits for its own log/, so follow the advice of that member first"
+                };
+                problems.insert(report.address, problem.to_owned());
             } else if report.cluster != cluster && (report.is_fresh || !report.has_same_token) {
                 let problem = format!(
                     "it belongs to cluster {:x}, this member to {cluster:x}: --initial-cluster or \
