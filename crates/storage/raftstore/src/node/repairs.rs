@@ -82,21 +82,35 @@ impl MemberFile {
         })
     }
 
-    /// The same for the loss that the member has reported last. Blocks.
-    pub(super) fn acceptance(&self) -> io::Result<Option<EntryId>> {
-        self.contents().loss.map_or(Ok(None), |loss| self.acceptance_of(&loss))
+    /// Records the last entry that a voter has reported in a survey. No acceptance up to now gives that entry up.
+    /// Returns the acceptance of the reported loss. None is in force until the entry is recorded. Blocks.
+    pub(super) fn record_remaining(&self, last: EntryId) -> Option<EntryId> {
+        let mut unrecorded = self.unrecorded.lock();
+        let last = last.max(*unrecorded);
+
+        match self.write_remaining(last) {
+            Ok(acceptance) => {
+                *unrecorded = EntryId::default();
+                acceptance
+            }
+            Err(error) => {
+                tracing::warn!(%error, "can't record which entries the voters have, so no loss is accepted yet");
+                *unrecorded = last;
+                None
+            }
+        }
     }
 
-    /// Records the last entry that a voter has reported in a survey. No acceptance up to now gives that entry up. Blocks.
-    pub(super) fn record_remaining(&self, last: EntryId) -> io::Result<()> {
-        let Some(loss) = self.contents().loss else { return Ok(()) };
+    fn write_remaining(&self, last: EntryId) -> io::Result<Option<EntryId>> {
+        let Some(loss) = self.contents().loss else { return Ok(None) };
         self.change(|contents| contents.remaining = Some(last)).map_err(io::Error::other)?;
 
-        if self.acceptance_of(&loss)?.is_some_and(|remaining| remaining < last) {
+        let Some(remaining) = self.acceptance_of(&loss)? else { return Ok(None) };
+        if remaining < last {
             self.check_owner()?;
             write_acceptance(&*self.directory, &loss, Some(last))?;
         }
-        Ok(())
+        Ok(Some(remaining.max(last)))
     }
 
     /// Stores the state of recovery. The acceptance of a loss ends with the doubt. Blocks.
@@ -186,4 +200,44 @@ fn write_acceptance(directory: &dyn Files, loss: &str, remaining: Option<EntryId
     file.write_at(text.as_bytes(), 0)?;
     file.sync()?;
     directory.sync()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::files::MemoryFiles;
+    use crate::node::Identity;
+
+    #[test]
+    fn an_acceptance_keeps_a_reported_entry_whichever_write_fails() {
+        let short_log = EntryId { term: 1, index: 5 };
+        let long_log = EntryId { term: 1, index: 9 };
+        let path = Path::new("data");
+
+        for operations in 0.. {
+            let files = MemoryFiles::new();
+            let member_file = MemberFile::read(Arc::new(files.clone()), path).unwrap();
+            let identity = Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() };
+            member_file.write_identity(&identity, State::Member).unwrap();
+            member_file.change(|contents| contents.loss = Some("entries 6 to 9".to_owned())).unwrap();
+            assert_eq!(member_file.record_remaining(short_log), None);
+            accept_loss_in(Arc::new(files.clone()), path).unwrap();
+            assert_eq!(member_file.record_remaining(short_log), Some(short_log));
+
+            // The voter with the long log responds once, while the disk fails.
+            files.fail_once_after(operations);
+            let acceptance = member_file.record_remaining(long_log);
+            if files.failures() == 0 {
+                assert!(operations > 0);
+                assert_eq!(acceptance, Some(long_log));
+                return;
+            }
+            assert_eq!(acceptance, None);
+            assert_ne!(
+                member_file.record_remaining(short_log),
+                Some(short_log),
+                "after {operations} operations"
+            );
+        }
+    }
 }

@@ -114,6 +114,11 @@ impl Loss {
     pub(crate) fn is_total(self) -> bool {
         self.is_log_missing && self.last.index == 0
     }
+
+    /// The entries that a member in this state may have lost, now or earlier.
+    pub(super) fn doubt_in(self, state: State) -> Option<Doubt> {
+        state.doubt().into_iter().chain(self.entries).reduce(Doubt::merge)
+    }
 }
 
 /// What the next start would find in the directory of a frozen member.
@@ -327,7 +332,7 @@ fn open_log(state: State, facts: &Facts, loss: Loss, survey: &Survey) -> (State,
         return (state, Action::Continue);
     }
 
-    let doubt = state.doubt().into_iter().chain(loss.entries).reduce(Doubt::merge);
+    let doubt = loss.doubt_in(state);
     let next = doubt.filter(|doubt| doubt.through > loss.last).map_or(State::Member, State::InDoubt);
     (next, Action::Continue)
 }

@@ -48,7 +48,7 @@ impl Recovery {
         }
 
         let applied = store.and_then(Store::applied).unwrap_or_default();
-        let damage = self.state().doubt().into_iter().chain(loss.entries).reduce(Doubt::merge);
+        let damage = loss.doubt_in(self.state());
         let log = LogStatus { awaits_log: true, ..self.log_status(applied, voter_sets, damage) };
         Ok(IntroduceResponse {
             cluster: self.identity().cluster,

@@ -284,10 +284,8 @@ impl Recovery {
 
     /// Records what an acceptance of the loss has to keep, if the members were asked. Blocks.
     fn record_remaining(&self, survey: &Survey) {
-        if !survey.reports.is_empty()
-            && let Err(error) = self.member_file.record_remaining(survey.last_entry(&self.facts()))
-        {
-            tracing::warn!(%error, "can't record which entries the other voters have");
+        if !survey.reports.is_empty() {
+            self.member_file.record_remaining(survey.last_entry(&self.facts()));
         }
     }
 

@@ -2,7 +2,6 @@
 
 use super::inquiry::Confirm;
 use super::{Action, Event, Facts, Recovery, State, Survey, decide};
-use crate::log::EntryId;
 use crate::node::start::initial_members;
 use crate::node::{DataDirError, FatalError, Inner, Node, NodeError};
 use crate::raft::{LogFault, PeerError, Rejection, members, wire_member};
@@ -208,9 +207,13 @@ impl Inner {
                 // A voter that is only starting may still have the entries. Read errors make its start slow.
                 let start_time = self.resource_limits.scrub_rest + 10 * election;
                 let has_waited = survey.silent.is_empty() || all_responded.elapsed() > start_time;
-                self.record_remaining(survey.last_entry(&facts)).await;
-                if has_waited {
-                    facts.accepted_after = self.acceptance().await;
+                let last = survey.last_entry(&facts);
+                match self.on_disk(move |inner| Ok(inner.member_file.record_remaining(last))).await {
+                    Ok(acceptance) if has_waited => facts.accepted_after = acceptance,
+                    Ok(_) => {}
+                    Err(error) => {
+                        tracing::warn!(%error, "can't find out whether an operator has accepted the loss")
+                    }
                 }
             }
 
@@ -228,21 +231,6 @@ impl Inner {
             () = self.recovery.wait_for(|state| !matches!(state, State::Alone | State::Member)) => {}
             true = async { leader_lost.wait_for(|is_lost| *is_lost).await.is_ok() } => {}
         }
-    }
-
-    /// Records what an acceptance of the loss would have to keep.
-    async fn record_remaining(self: &Arc<Self>, last: EntryId) {
-        if let Err(error) = self.on_disk(move |inner| inner.member_file.record_remaining(last)).await {
-            tracing::warn!(%error, "can't record which entries the other voters have");
-        }
-    }
-
-    async fn acceptance(self: &Arc<Self>) -> Option<EntryId> {
-        let accepted = self.on_disk(|inner| inner.member_file.acceptance());
-        accepted.await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "can't find out whether an operator has accepted the loss");
-            None
-        })
     }
 
     /// Follows the log while this member is in doubt.
