@@ -179,7 +179,9 @@ impl World {
                 {
                     survey.reports.push(self.report_without_log(other, applied));
                 }
-                _ => drop(survey.silent.insert(Address(other as u64), String::new())),
+                _ => {
+                    survey.silent.insert(Address(other as u64), String::new());
+                }
             }
         }
         survey

@@ -58,7 +58,7 @@ async fn file_of_sled_that_is_deleted_after_a_stop_is_reported() {
 async fn only_copy_in_a_state(directory: &Directory, stops_second: Stop) -> Plan {
     let plan = Plan::new(3, "only-copy");
     let data = |index| directory.path().join(Plan::name(index));
-    let [first, second, third] = [0, 1, 2].map(|index| plan.start(index, &data(index)));
+    let [mut first, mut second, third] = [0, 1, 2].map(|index| plan.start(index, &data(index)));
     plan.healthy().await;
     eventually!(has_last_format(&data(0)) && has_last_format(&data(1))).await;
 
@@ -66,18 +66,19 @@ async fn only_copy_in_a_state(directory: &Directory, stops_second: Stop) -> Plan
     eventually!(ctl(&["--endpoints", &plan.clients[0], "put", "key", "kept"]).await.code == Some(0)).await;
     match stops_second {
         Stop::Clean => second.stop().await,
-        Stop::Kill => drop(second),
+        Stop::Kill => second.kill(),
     }
 
     // The log of the second member may end with any entry, such as that of an election. The first one can apply a
     // later entry only with the third one, whose directory then goes back to this moment.
     let lagging = directory.path().join("lagging");
     copy(&data(2), &lagging);
-    let third = plan.start(2, &data(2));
+    let mut third = plan.start(2, &data(2));
     eventually!(ctl(&["--endpoints", &plan.clients[0], "put", "later", "1"]).await.code == Some(0)).await;
     // The state database reaches its files some time after a write, but a defragmentation writes it at once.
     ctl(&["--endpoints", &plan.clients[0], "defrag"]).await.assert_success();
-    drop((first, third));
+    first.kill();
+    third.kill();
     fs::remove_dir_all(data(2)).unwrap();
     fs::rename(lagging, data(2)).unwrap();
 

@@ -171,7 +171,8 @@ async fn an_acceptance_does_not_cover_a_voter_that_responds_later() {
 async fn assert_failed_voter_is_awaited(contact: Contact) {
     let mut cluster = Cluster::start(3).await;
     let holder = cluster.leader().await;
-    let (damaged, lagging) = ((holder + 1) % 3, (holder + 2) % 3);
+    let damaged = (holder + 1) % 3;
+    let lagging = (holder + 2) % 3;
     let [holder_id, damaged_id, lagging_id] =
         [holder, damaged, lagging].map(|index| cluster.node(index).identity().member);
     let says =
