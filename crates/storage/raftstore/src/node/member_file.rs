@@ -209,8 +209,6 @@ pub struct MemberFile {
     contents: Mutex<MemberJson>,
     /// Locked while the files are written or verified. Readers of `contents` don't wait for the disk.
     writing: Mutex<()>,
-    /// The last entry that a voter has reported, if the disk has failed to record it. The next survey records it.
-    pub(super) unrecorded: Mutex<EntryId>,
     /// The files that were damaged when they were read, with the reason.
     damage: Vec<(&'static str, String)>,
     /// Returns the time since 1970, for the record of a repair.
@@ -258,7 +256,6 @@ impl MemberFile {
             path,
             contents: Mutex::new(contents),
             writing: Mutex::default(),
-            unrecorded: Mutex::default(),
             damage,
             since_epoch: Duration::default,
             process: None,

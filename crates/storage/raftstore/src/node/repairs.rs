@@ -83,22 +83,25 @@ impl MemberFile {
     }
 
     /// Records the last entry that a voter has reported in a survey. No acceptance up to now gives that entry up.
-    /// Returns the acceptance of the reported loss. None is in force until the entry is recorded. Blocks.
+    /// Returns the acceptance of the reported loss. A member that can't record the entry withdraws it. Blocks.
     pub(super) fn record_remaining(&self, last: EntryId) -> Option<EntryId> {
-        let mut unrecorded = self.unrecorded.lock();
-        let last = last.max(*unrecorded);
+        self.write_remaining(last).unwrap_or_else(|error| {
+            tracing::warn!(
+                %error,
+                "can't record which entries the voters have; free or repair the disk before you accept a loss"
+            );
+            if let Err(error) = self.withdraw_acceptance() {
+                tracing::warn!(%error, "can't withdraw the acceptance of a loss");
+            }
+            None
+        })
+    }
 
-        match self.write_remaining(last) {
-            Ok(acceptance) => {
-                *unrecorded = EntryId::default();
-                acceptance
-            }
-            Err(error) => {
-                tracing::warn!(%error, "can't record which entries the voters have, so no loss is accepted yet");
-                *unrecorded = last;
-                None
-            }
-        }
+    /// This needs no disk space. Blocks.
+    fn withdraw_acceptance(&self) -> io::Result<()> {
+        self.check_owner()?;
+        remove_if_exists(&*self.directory, ACCEPTED_LOSS_FILE)?;
+        self.directory.sync()
     }
 
     fn write_remaining(&self, last: EntryId) -> io::Result<Option<EntryId>> {
@@ -208,36 +211,51 @@ mod tests {
     use crate::files::MemoryFiles;
     use crate::node::Identity;
 
+    const SHORT_LOG: EntryId = EntryId { term: 1, index: 5 };
+    const LONG_LOG: EntryId = EntryId { term: 1, index: 9 };
+
+    /// A member that waits for its log reads its files again for each attempt to start.
+    fn survey(files: &MemoryFiles, last: EntryId) -> Option<EntryId> {
+        MemberFile::read(Arc::new(files.clone()), Path::new("data")).unwrap().record_remaining(last)
+    }
+
+    fn with_accepted_loss() -> MemoryFiles {
+        let files = MemoryFiles::new();
+        let member_file = MemberFile::read(Arc::new(files.clone()), Path::new("data")).unwrap();
+        let identity = Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() };
+        member_file.write_identity(&identity, State::Member).unwrap();
+        member_file.change(|contents| contents.loss = Some("entries 6 to 9".to_owned())).unwrap();
+        assert_eq!(survey(&files, SHORT_LOG), None);
+
+        accept_loss_in(Arc::new(files.clone()), Path::new("data")).unwrap();
+        assert_eq!(survey(&files, SHORT_LOG), Some(SHORT_LOG));
+        files
+    }
+
+    #[test]
+    fn a_report_that_does_not_fit_on_the_disk_withdraws_the_acceptance() {
+        let files = with_accepted_loss();
+        files.set_full(true);
+        assert_eq!(survey(&files, LONG_LOG), None);
+
+        files.set_full(false);
+        assert_eq!(survey(&files.after_power_loss(|| false), SHORT_LOG), None);
+    }
+
     #[test]
     fn an_acceptance_keeps_a_reported_entry_whichever_write_fails() {
-        let short_log = EntryId { term: 1, index: 5 };
-        let long_log = EntryId { term: 1, index: 9 };
-        let path = Path::new("data");
-
         for operations in 0.. {
-            let files = MemoryFiles::new();
-            let member_file = MemberFile::read(Arc::new(files.clone()), path).unwrap();
-            let identity = Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() };
-            member_file.write_identity(&identity, State::Member).unwrap();
-            member_file.change(|contents| contents.loss = Some("entries 6 to 9".to_owned())).unwrap();
-            assert_eq!(member_file.record_remaining(short_log), None);
-            accept_loss_in(Arc::new(files.clone()), path).unwrap();
-            assert_eq!(member_file.record_remaining(short_log), Some(short_log));
-
-            // The voter with the long log responds once, while the disk fails.
+            let files = with_accepted_loss();
             files.fail_once_after(operations);
-            let acceptance = member_file.record_remaining(long_log);
+            survey(&files, LONG_LOG);
+
+            let acceptance = survey(&files, SHORT_LOG);
             if files.failures() == 0 {
                 assert!(operations > 0);
-                assert_eq!(acceptance, Some(long_log));
+                assert_eq!(acceptance, Some(LONG_LOG));
                 return;
             }
-            assert_eq!(acceptance, None);
-            assert_ne!(
-                member_file.record_remaining(short_log),
-                Some(short_log),
-                "after {operations} operations"
-            );
+            assert_eq!(acceptance, None, "after {operations} operations");
         }
     }
 }
