@@ -57,7 +57,7 @@ const POINTS: [(&str, Work); 16] = [
     ("defragment-copied", Work::Defragment),
     ("defragment-switched", Work::Defragment),
     ("member-added", Work::ChangeMembers),
-    ("membership-joint", Work::ChangeMembers),
+    ("voters-changing", Work::ChangeMembers),
     ("member-removed", Work::ChangeMembers),
 ];
 

@@ -6,7 +6,13 @@ use super::{HOSTS, PROGRESS_WITHIN, SECOND, Simulation};
 use crate::checks::FIRST_REVISION;
 use crate::host::MEMBERS;
 use crate::random::Random;
+use futures_util::{StreamExt, stream};
 use pintle_raftstore::executor::{self, Device, SimulationGuard, Speed};
+use pintle_wire::pintle::peer::AppendRequest;
+use pintle_wire::pintle::raft::entry::Payload;
+use pintle_wire::pintle::raft::{Entry, LogId, Membership, Vote, Voters};
+use prost::Message;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Election timeout of the simulated members.
@@ -170,5 +176,43 @@ fn leader_that_has_removed_itself_makes_no_further_change() {
     });
 
     simulation.run_until("the leader stays", |simulation| simulation.hosts[old].running.is_none());
+    assert_eq!(simulation.violations, Vec::<String>::new());
+}
+
+#[test]
+fn joint_consensus_of_a_dead_leader_is_completed() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    run_for(&mut simulation, 2 * SECOND);
+    let old = simulation.leader().unwrap();
+    let leader = simulation.hosts[old].disk.member().unwrap();
+    let follower = simulation.net.up((old + 1) % MEMBERS).unwrap();
+    let members = follower.node.introduce_for_peer().members;
+    let before: Vec<u64> = members.iter().map(|member| member.id).collect();
+    let after: Vec<u64> = before.iter().copied().filter(|id| *id != leader).collect();
+
+    // A leader of 0.4 removes itself with two entries. It dies when one follower has the first.
+    simulation.shut_down(old);
+    let term = follower.node.leadership().term;
+    let last = follower.node.progress().last;
+    let configurations = vec![Voters { nodes: before }, Voters { nodes: after.clone() }];
+    let joint = Entry {
+        id: Some(LogId { term, index: last + 1 }),
+        payload: Some(Payload::Membership(Membership { configurations, members })),
+    };
+    let request = AppendRequest {
+        vote: Some(Vote { term, node: leader, committed: true }),
+        previous: Some(LogId { term, index: last }),
+        entries: vec![joint.encode_to_vec().into()],
+        ..AppendRequest::default()
+    };
+    let node = follower.node;
+    follower
+        .runtime
+        .spawn(async move { node.append_for_peer(stream::iter([Ok(request)]).boxed()).count().await });
+
+    let completed = [BTreeSet::from_iter(after)];
+    simulation.run_until("the change was not completed", |simulation| {
+        simulation.nodes().all(|node| node.voter_sets() == completed)
+    });
     assert_eq!(simulation.violations, Vec::<String>::new());
 }

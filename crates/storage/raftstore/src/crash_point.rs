@@ -38,8 +38,8 @@ pub enum CrashPoint {
     FormatRecorded,
     /// The leader has committed a new member. The client has no response.
     MemberAdded,
-    /// The first of the two entries that change the voters is committed, and about to be applied.
-    MembershipJoint,
+    /// An entry that changes the voters is committed, and about to be applied.
+    VotersChanging,
     /// The leader has committed the removal of a member. The client has no response.
     MemberRemoved,
 }
@@ -72,7 +72,7 @@ impl CrashPoint {
         CrashPoint::DefragmentSwitched,
         CrashPoint::FormatRecorded,
         CrashPoint::MemberAdded,
-        CrashPoint::MembershipJoint,
+        CrashPoint::VotersChanging,
         CrashPoint::MemberRemoved,
     ];
 
@@ -93,7 +93,7 @@ impl CrashPoint {
             CrashPoint::DefragmentSwitched => "defragment-switched",
             CrashPoint::FormatRecorded => "format-recorded",
             CrashPoint::MemberAdded => "member-added",
-            CrashPoint::MembershipJoint => "membership-joint",
+            CrashPoint::VotersChanging => "voters-changing",
             CrashPoint::MemberRemoved => "member-removed",
         }
     }

@@ -214,6 +214,29 @@ fn late_response_does_not_confirm_a_read_that_began_after_its_request() {
 }
 
 #[test]
+fn late_response_to_entries_does_not_answer_a_later_request_with_the_commit_index() {
+    let mut cluster = Cluster::start(1, 300, 0);
+    cluster.simulation.hosts[cluster.follower]
+        .speeds
+        .set(Device::Log, Speed::Slow(Duration::from_millis(200)));
+    let first = cluster.spawn(cluster.leader, |node| async move { node.put(put()).await.map(drop) });
+    assert_eq!(cluster.wait(first), Ok(()));
+    run_for(&mut cluster.simulation, SECOND);
+
+    // Both followers have the entry when the read begins. The first response commits it, and the leader announces that
+    // before the second one arrives.
+    let write = cluster.spawn(cluster.leader, |node| async move { node.put(put()).await.map(drop) });
+    run_for(&mut cluster.simulation, 200 * MILLISECOND);
+    for follower in 0..MEMBERS {
+        cluster.simulation.net.cut(cluster.leader, follower);
+    }
+    let read = cluster.spawn(cluster.leader, |node| async move { node.linearize().await });
+
+    assert_eq!(cluster.wait(write), Ok(()));
+    assert!(cluster.wait(read).is_err());
+}
+
+#[test]
 fn read_on_a_follower_takes_one_round_trip() {
     let mut cluster = Cluster::start(1, 300, 0);
     run_for(&mut cluster.simulation, SECOND);

@@ -267,7 +267,7 @@ impl Inner {
         }
     }
 
-    /// Completes a change of the voters that an earlier leader has begun.
+    /// Completes a change of the voters that a leader of 0.4 has begun.
     async fn finish_change(&self) {
         let _options = self.changing.lock().await;
         // The previous holder of the lock may have been in the middle of a change.

@@ -7,22 +7,23 @@ mod membership;
 mod peer_requests;
 mod proposals;
 mod status;
+#[cfg(test)]
+mod tests;
 
 pub use elections::DiskStall;
 pub use error::ConsensusError;
 pub use status::{Leadership, MemberStatus, Progress};
 
-use super::confirmations::{Confirmations, is_quorum};
 use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
 use super::links::Links;
 use super::log_position::{LogPosition, SharedPosition};
-use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
 use super::network::{Network, RESPONSE_TIMEOUT};
 use super::peers::Peers;
 use super::pre_votes::PreVotes;
 use super::proposal_queue::ProposalQueue;
+use super::role_changes::role_changes;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::{Applier, entry_id};
 use super::term_nonces::TermNonces;
@@ -84,6 +85,7 @@ pub struct Consensus {
     id: u64,
     raft: Raft<Config, Applier>,
     metrics: WatchReceiverOf<Config, RaftMetrics<Config>>,
+    role_changes: watch::Receiver<()>,
     applied: watch::Receiver<u64>,
     snapshot_receiver: Arc<SnapshotReceiver>,
     disk_quota: DiskQuota,
@@ -92,7 +94,6 @@ pub struct Consensus {
     /// Whether this leader sends no heartbeats, because it has lost its quorum.
     are_heartbeats_paused: Arc<AtomicBool>,
     participation: Arc<Mutex<Participation>>,
-    confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
     links: Arc<Links>,
     term_nonces: Arc<TermNonces>,
@@ -133,16 +134,13 @@ impl Consensus {
         let applied = applier.applied();
 
         let config = Arc::new(config(timeouts)?);
-        let confirmations = Arc::new(Confirmations::default());
         let pre_votes = Arc::new(PreVotes::default());
         let links = Arc::new(Links::new(timeouts.election));
         let term_nonces = TermNonces::decode(log.state().vote);
         let term_nonces = Arc::new(term_nonces.map_err(|error| ConsensusError::Stopped(error.to_string()))?);
         let network = Network::new(
             peers,
-            Arc::clone(&store),
-            Arc::new(Acknowledgements::default()),
-            Arc::clone(&confirmations),
+            Arc::downgrade(&store),
             Arc::clone(&pre_votes),
             Arc::clone(&links),
             Arc::clone(&term_nonces),
@@ -153,14 +151,16 @@ impl Consensus {
         let log_store = log_store.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
         let position = log_store.position();
         let raft = Raft::new(id, config, network, log_store, applier).await;
-        let raft = raft.map_err(stopped)?;
+        let raft = raft.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
 
         let snapshot_receiver = Arc::new(SnapshotReceiver::new(store, disk_quota.clone()));
         let metrics = raft.metrics();
+        let role_changes = role_changes(raft.server_metrics());
         Ok(Consensus {
             id,
             raft,
             metrics,
+            role_changes,
             applied,
             snapshot_receiver,
             disk_quota,
@@ -168,7 +168,6 @@ impl Consensus {
             leader_contact: LeaderContact::new(timeouts.election),
             are_heartbeats_paused: Arc::default(),
             participation: Arc::default(),
-            confirmations,
             pre_votes,
             links,
             term_nonces,
@@ -280,20 +279,11 @@ impl Consensus {
     /// [`NotLeader`](ConsensusError::NotLeader), [`NoQuorum`](ConsensusError::NoQuorum),
     /// [`Stopped`](ConsensusError::Stopped).
     pub async fn read_index(&self) -> Result<EntryId, ConsensusError> {
-        // The ticket comes first, so that the heartbeat which openraft sends for this read has a later one.
-        let ticket = self.confirmations.ticket();
-
-        // No acknowledgement of a message that was sent before this call counts, however recent it is. openraft sends
-        // a heartbeat, but may not wait for that one.
+        // No acknowledgement of a message that was sent before this call counts, however recent it is.
         let max_ack_age = Some(Duration::ZERO);
         let sends_heartbeat = !self.are_heartbeats_paused.load(Ordering::Relaxed);
         let option = LinearizerOption::new(max_ack_age, sends_heartbeat).with_wait_timeout(RESPONSE_TIMEOUT);
-        let read = self.ask_for_read_index(option).await?;
-
-        let configs = self.metrics.borrow_watched().membership_config.membership().get_joint_config().clone();
-        let confirmed = self.confirmations.wait_for_quorum(self.id, read.term, ticket, &configs);
-        timeout(self.timeouts.election, confirmed).await.map_err(|_| ConsensusError::NoQuorum)?;
-        Ok(read)
+        self.ask_for_read_index(option).await
     }
 
     /// Returns the read index for reads on `follower`, whose [`current_term`](Self::current_term) was `term` after they
@@ -336,11 +326,11 @@ impl Consensus {
         self.is_quorum(|voter| voter == self.id || voter == follower)
     }
 
-    /// Whether the voters that `counts` selects are a quorum.
+    /// Whether the voters that `counts` selects are a quorum. In a joint consensus, that is a majority of both sets.
     pub(crate) fn is_quorum(&self, counts: impl Fn(u64) -> bool) -> bool {
         let metrics = self.metrics.borrow_watched();
         let configs = metrics.membership_config.membership().get_joint_config();
-        is_quorum(configs, counts)
+        configs.iter().all(|voters| voters.iter().filter(|voter| counts(**voter)).count() > voters.len() / 2)
     }
 
     /// The read index is an entry of the leader's term.
@@ -429,9 +419,10 @@ fn config(timeouts: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
         snapshot_policy: SnapshotPolicy::Never,
         replication_lag_threshold: u64::MAX,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // `run_timers` replaces the tick.
+        // `run_timers` replaces both timers. That of elections would ignore whether this member may lead.
         enable_tick: false,
-        // A restarted leader would otherwise resume its term without an election.
+        enable_elect: false,
+        // A restarted leader would otherwise campaign at once, also if it may not lead.
         enable_leader_restore: Some(false),
         // `log_reversion` decides which conflicts openraft sees. Without this, a late one would stop the leader.
         allow_log_reversion: Some(true),

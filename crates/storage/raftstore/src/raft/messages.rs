@@ -3,8 +3,7 @@
 use super::codec::{decode_entry, encode_entry, invalid, read_log_id, read_vote, wire_log_id, wire_vote};
 use super::types::{Config, Vote};
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use pintle_wire::pintle::peer as wire;
 use pintle_wire::pintle::peer::append_response::Outcome;
@@ -60,23 +59,23 @@ fn check_append(request: &AppendEntriesRequest<Config>) -> io::Result<()> {
     Ok(())
 }
 
-pub(super) fn wire_appended(result: &StreamAppendResult<Config>) -> wire::AppendResponse {
+pub(super) fn wire_appended(result: &AppendResult<Config>) -> wire::AppendResponse {
     let outcome = match result {
         Ok(through) => Outcome::Matched(wire::Matched { through: through.as_ref().map(wire_log_id) }),
-        Err(StreamAppendError::Conflict(id)) => Outcome::Conflict(wire_log_id(id)),
-        Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(wire_vote(vote)),
+        Err(AppendError::Conflict { log_id, .. }) => Outcome::Conflict(wire_log_id(log_id)),
+        Err(AppendError::HigherVote(vote)) => Outcome::HigherVote(wire_vote(vote)),
     };
     wire::AppendResponse { outcome: Some(outcome), ..wire::AppendResponse::default() }
 }
 
 /// Converts the response to an append request. `None` if the member has no disk space.
-pub(super) fn read_appended(
-    response: wire::AppendResponse,
-) -> io::Result<Option<StreamAppendResult<Config>>> {
+pub(super) fn read_appended(response: wire::AppendResponse) -> io::Result<Option<AppendResult<Config>>> {
     match response.outcome {
         Some(Outcome::Matched(matched)) => Ok(Some(Ok(matched.through.map(read_log_id)))),
-        Some(Outcome::Conflict(id)) => Ok(Some(Err(StreamAppendError::Conflict(read_log_id(id))))),
-        Some(Outcome::HigherVote(vote)) => Ok(Some(Err(StreamAppendError::HigherVote(read_vote(vote))))),
+        Some(Outcome::Conflict(id)) => {
+            Ok(Some(Err(AppendError::Conflict { log_id: read_log_id(id), hint: None })))
+        }
+        Some(Outcome::HigherVote(vote)) => Ok(Some(Err(AppendError::HigherVote(read_vote(vote))))),
         Some(Outcome::NoSpace(_)) => Ok(None),
         None => Err(invalid("the response has no result")),
     }
@@ -86,21 +85,24 @@ pub(super) fn wire_vote_request(request: &VoteRequest<Config>, pre_vote: bool) -
     wire::VoteRequest {
         vote: Some(wire_vote(&request.vote)),
         last: request.last_log_id.as_ref().map(wire_log_id),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
         pre_vote,
         term_nonces: Vec::new(),
     }
 }
 
-pub(super) fn read_vote_request(request: wire::VoteRequest) -> io::Result<VoteRequest<Config>> {
+/// Converts a vote request for a member whose vote is `own`.
+pub(super) fn read_vote_request(request: wire::VoteRequest, own: Vote) -> io::Result<VoteRequest<Config>> {
     let vote = vote(request.vote)?;
     if vote.committed {
         return Err(invalid("a leader requests votes"));
     }
 
-    let mut vote_request = VoteRequest::new(vote, request.last.map(read_log_id));
-    vote_request.leadership_transfer = request.leadership_transfer;
-    Ok(vote_request)
+    // The message does not name the leader that has begun a transfer. Its successor campaigns in the next term, and a
+    // term has one leader. So a late request of an earlier transfer does not disturb a later leader.
+    let follows_that_leader = own.committed && own.leader_id.term + 1 == vote.leader_id.term;
+    let leadership_transfer_from = (request.leadership_transfer && follows_that_leader).then_some(own);
+    Ok(VoteRequest { vote, last_log_id: request.last.map(read_log_id), leadership_transfer_from })
 }
 
 pub(super) fn wire_voted(response: &VoteResponse<Config>) -> wire::VoteResponse {
@@ -156,6 +158,21 @@ mod tests {
             previous: previous.map(|(term, index)| raft_wire::LogId { term, index }),
             entries: entries.iter().map(entry).collect(),
             ..wire::AppendRequest::default()
+        }
+    }
+
+    #[test]
+    fn a_transfer_overrides_only_the_leader_that_has_begun_it() {
+        let vote = |term, node, committed| read_vote(raft_wire::Vote { term, node, committed });
+        let leader = vote(3, 1, true);
+        let ordinary = VoteRequest::new(vote(4, 2, false), None);
+        let transfer = VoteRequest { leadership_transfer_from: Some(leader), ..ordinary.clone() };
+        let received = |request, own| read_vote_request(wire_vote_request(request, false), own).unwrap();
+
+        assert_eq!(received(&transfer, leader), transfer);
+        assert_eq!(received(&ordinary, leader), ordinary);
+        for other in [vote(2, 3, true), vote(3, 3, false), vote(4, 3, true), vote(5, 1, true)] {
+            assert_eq!(received(&transfer, other), ordinary, "{other}");
         }
     }
 

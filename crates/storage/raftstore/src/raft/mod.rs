@@ -8,7 +8,6 @@
 //! ```
 
 mod codec;
-mod confirmations;
 mod conflict;
 mod consensus;
 mod disk_quota;
@@ -25,6 +24,7 @@ mod network;
 mod peers;
 mod pre_votes;
 mod proposal_queue;
+mod role_changes;
 mod salvage;
 mod snapshot_receiver;
 mod snapshot_sender;

@@ -1,7 +1,5 @@
 //! Adapter from the peers to openraft's network.
 
-use super::confirmations::Confirmations;
-use super::initial_state::members;
 use super::links::Links;
 use super::lockstep_stream::{LockstepStream, lockstep_requests};
 use super::log_reversion::{Acknowledged, Acknowledgements, Conflict};
@@ -20,66 +18,58 @@ use futures_util::{Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use pintle_wire::pintle::peer::{AppendRequest, AppendResponse};
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// Maximum time for a response before the member counts as unreachable. It may have to write megabytes on a busy
 /// disk.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Rpc<T> = Result<T, RPCError<Config>>;
+type Heartbeats = LockstepStream<AppendRequest, AppendResponse>;
 
 /// Creates connections for openraft.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Network {
     peers: Arc<dyn Peers>,
-    store: Arc<Store>,
+    /// openraft waits for pending responses even after it has stopped, which must not keep the state database open.
+    store: Weak<Store>,
     acknowledgements: Arc<Acknowledgements>,
-    confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
     links: Arc<Links>,
     term_nonces: Arc<TermNonces>,
 }
 
-/// Connection to one member. openraft keeps it as long as this member leads, so it has to follow changes of the
-/// membership.
+/// Connection to one member. openraft replaces it when an attribute of that member changes.
 #[derive(Debug)]
 pub(super) struct Connection {
+    network: Network,
     target: u64,
-    /// The member when the connection was created.
     member: Member,
-    peers: Arc<dyn Peers>,
-    store: Arc<Store>,
-    acknowledgements: Arc<Acknowledgements>,
-    confirmations: Arc<Confirmations>,
-    pre_votes: Arc<PreVotes>,
-    links: Arc<Links>,
-    term_nonces: Arc<TermNonces>,
     /// Whether openraft sends only heartbeats on it, one after the other.
     is_for_heartbeats: bool,
-    /// The stream of the last successful heartbeat, with the URLs for which it was opened.
-    heartbeats: Option<(Vec<String>, LockstepStream<AppendRequest, AppendResponse>)>,
+    /// The stream of the last successful heartbeat.
+    heartbeats: Option<Heartbeats>,
 }
 
 impl Network {
     /// Creates the network of a member whose state is in `store`.
     pub(super) fn new(
         peers: Arc<dyn Peers>,
-        store: Arc<Store>,
-        acknowledgements: Arc<Acknowledgements>,
-        confirmations: Arc<Confirmations>,
+        store: Weak<Store>,
         pre_votes: Arc<PreVotes>,
         links: Arc<Links>,
         term_nonces: Arc<TermNonces>,
     ) -> Network {
-        Network { peers, store, acknowledgements, confirmations, pre_votes, links, term_nonces }
+        Network { peers, store, acknowledgements: Arc::default(), pre_votes, links, term_nonces }
     }
 }
 
@@ -87,19 +77,8 @@ impl RaftNetworkFactory<Config> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, target: u64, member: &Member) -> Connection {
-        Connection {
-            target,
-            member: member.clone(),
-            peers: Arc::clone(&self.peers),
-            store: Arc::clone(&self.store),
-            acknowledgements: Arc::clone(&self.acknowledgements),
-            confirmations: Arc::clone(&self.confirmations),
-            pre_votes: Arc::clone(&self.pre_votes),
-            links: Arc::clone(&self.links),
-            term_nonces: Arc::clone(&self.term_nonces),
-            is_for_heartbeats: false,
-            heartbeats: None,
-        }
+        let network = self.clone();
+        Connection { network, target, member: member.clone(), is_for_heartbeats: false, heartbeats: None }
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, member: &Member) -> Connection {
@@ -114,10 +93,10 @@ impl RaftNetworkV2<Config> for Connection {
         &mut self,
         request: AppendEntriesRequest<Config>,
         option: RPCOption,
-    ) -> Rpc<AppendEntriesResponse<Config>> {
+    ) -> Rpc<AppendResult<Config>> {
         let requests = Box::pin(stream::once(async { request }));
         match self.stream_append(requests, option).await?.next().await {
-            Some(result) => Ok(result?.into()),
+            Some(result) => result,
             None => Err(connection_lost("the member ended the stream without a response")),
         }
     }
@@ -126,7 +105,7 @@ impl RaftNetworkV2<Config> for Connection {
         &'s mut self,
         mut input: S,
         _: RPCOption,
-    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<StreamAppendResult<Config>>>>>
+    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<Config>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<Config>> + OptionalSend + Unpin + 'static,
     {
@@ -139,21 +118,19 @@ impl RaftNetworkV2<Config> for Connection {
                 return Ok(stream::iter([Ok(result)]).boxed());
             }
 
-            let member = self.current_member();
-            let follower = self.follower_log(&member, first.vote.leader_id.term);
+            let follower = self.follower_log(first.vote.leader_id.term);
             let required = follower.required;
 
             let sent = Arc::new(AtomicU64::new(0));
             let counter = Arc::clone(&sent);
-            let mut unsent_nonces = self.term_nonces.all();
+            let mut unsent_nonces = self.network.term_nonces.all();
             let requests = stream::once(std::future::ready(first)).chain(input).map(move |request| {
                 counter.fetch_add(1, Ordering::Relaxed);
                 let term_nonces = std::mem::take(&mut unsent_nonces);
                 AppendRequest { term_nonces, ..wire_append(&request, required) }
             });
 
-            let peer = self.peers.peer(self.target, &member);
-            let responses = peer.append(requests.boxed()).await.map_err(rpc_error)?;
+            let responses = self.peer().append(requests.boxed()).await.map_err(rpc_error)?;
 
             let responses = AppendResponses { responses, sent, received: 0, follower };
             let results = stream::unfold(Some(responses), |responses| async move {
@@ -175,7 +152,7 @@ impl RaftNetworkV2<Config> for Connection {
     }
 
     async fn pre_vote(&mut self, request: VoteRequest<Config>, _: RPCOption) -> Rpc<VoteResponse<Config>> {
-        let is_granted = self.pre_votes.begin(self.target);
+        let is_granted = self.network.pre_votes.begin(self.target);
         let response = self.request_vote(request, true).await?;
         is_granted.send_replace(response.vote_granted);
         Ok(response)
@@ -201,14 +178,14 @@ impl RaftNetworkV2<Config> for Connection {
             let response = match send_snapshot(&*peer, &leader, file.clone()).await {
                 Ok(response) => response,
                 Err(error) => {
-                    replace_if_damaged(&self.store, file, &error).await;
+                    replace_if_damaged(&self.network.store, file, &error).await;
                     return Err(streaming_error(error));
                 }
             };
 
             let vote =
                 vote(response.vote).map_err(|error| StreamingError::Network(NetworkError::new(&error)))?;
-            self.acknowledgements.note_installed(self.target, leader.leader_id.term, last);
+            self.network.acknowledgements.note_installed(self.target, leader.leader_id.term, last);
             Ok(SnapshotResponse::new(vote))
         };
 
@@ -236,66 +213,53 @@ impl RaftNetworkV2<Config> for Connection {
 }
 
 impl Connection {
-    /// Returns the member as it is now: `member update` may have changed it since the connection was created.
-    /// The one from openraft is used while the member is not in the applied state.
-    fn current_member(&self) -> Member {
-        let applied = self.store.membership().and_then(|(_, membership)| members(membership).ok());
-        let current = applied.and_then(|mut members| members.remove(&self.target));
-        current.unwrap_or_else(|| self.member.clone())
-    }
-
     fn peer(&self) -> Arc<dyn Peer> {
-        self.peers.peer(self.target, &self.current_member())
+        self.network.peers.peer(self.target, &self.member)
     }
 
-    fn follower_log(&self, member: &Member, term: u64) -> FollowerLog {
-        let before = self.acknowledgements.of(self.target, term);
+    fn follower_log(&self, term: u64) -> FollowerLog {
+        let acknowledgements = Arc::clone(&self.network.acknowledgements);
+        let before = acknowledgements.of(self.target, term);
         // A member without client URLs has not completed its first start. If it begins again with an empty
         // data directory, it does not vote until it has caught up.
-        let required = if member.client_urls.is_empty() { 0 } else { before.appended };
-        let acknowledgements = Arc::clone(&self.acknowledgements);
+        let required = if self.member.client_urls.is_empty() { 0 } else { before.appended };
         FollowerLog { id: self.target, term, before, required, acknowledgements }
     }
 
-    async fn send_heartbeat(
-        &mut self,
-        request: &AppendEntriesRequest<Config>,
-    ) -> Rpc<StreamAppendResult<Config>> {
-        let member = self.current_member();
-        let follower = self.follower_log(&member, request.vote.leader_id.term);
+    async fn send_heartbeat(&mut self, request: &AppendEntriesRequest<Config>) -> Rpc<AppendResult<Config>> {
+        let follower = self.follower_log(request.vote.leader_id.term);
         let request = wire_append(request, follower.required);
 
-        // Taken before the heartbeat is sent: the response proves the leadership only for reads that began earlier.
-        let ticket = self.confirmations.ticket();
-        let sent = match self.heartbeats.take() {
-            Some((urls, stream)) if urls == member.peer_urls => stream.send(request).await,
-            _ => {
-                let peer = self.peers.peer(self.target, &member);
-                let first = AppendRequest { term_nonces: self.term_nonces.all(), ..request };
-                let (sender, requests) = lockstep_requests(first);
-                let responses = peer.append(requests).await.map_err(rpc_error)?;
-                LockstepStream::open(sender, responses).await
-            }
-        };
-        let (response, stream) = sent.map_err(rpc_error)?;
-        self.links.note_heartbeat(self.target, response.cannot_reach_leader);
+        // openraft waits for a heartbeat without a limit, and sends no other one to this member meanwhile.
+        let exchanged = timeout(RESPONSE_TIMEOUT, self.exchange_heartbeat(request)).await;
+        let (response, stream) = exchanged.unwrap_or(Err(PeerError::TimedOut)).map_err(rpc_error)?;
+        self.network.links.note_heartbeat(self.target, response.cannot_reach_leader);
 
         let result = follower.read(response)?;
-        // A conflict in the log also shows that the follower accepts this term.
-        if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-            self.confirmations.note(self.target, follower.term, ticket);
-        }
-
         // The stream ends after the first rejection.
         if result.is_ok() {
-            self.heartbeats = Some((member.peer_urls, stream));
+            self.heartbeats = Some(stream);
         }
         Ok(result)
     }
 
+    async fn exchange_heartbeat(
+        &mut self,
+        request: AppendRequest,
+    ) -> Result<(AppendResponse, Heartbeats), PeerError> {
+        if let Some(stream) = self.heartbeats.take() {
+            return stream.send(request).await;
+        }
+
+        let first = AppendRequest { term_nonces: self.network.term_nonces.all(), ..request };
+        let (sender, requests) = lockstep_requests(first);
+        let responses = self.peer().append(requests).await?;
+        LockstepStream::open(sender, responses).await
+    }
+
     async fn request_vote(&self, request: VoteRequest<Config>, pre_vote: bool) -> Rpc<VoteResponse<Config>> {
         let mut request = wire_vote_request(&request, pre_vote);
-        request.term_nonces = self.term_nonces.all();
+        request.term_nonces = self.network.term_nonces.all();
         let response = self.peer().vote(request).await.map_err(rpc_error)?;
         read_voted(response).map_err(invalid_message)
     }
@@ -314,7 +278,7 @@ struct FollowerLog {
 
 impl FollowerLog {
     /// Converts a response for openraft.
-    fn read(&self, response: AppendResponse) -> Rpc<StreamAppendResult<Config>> {
+    fn read(&self, response: AppendResponse) -> Rpc<AppendResult<Config>> {
         let is_in_doubt = response.is_in_doubt;
         match read_appended(response).map_err(invalid_message)? {
             Some(result) if self.admit(&result, is_in_doubt) => Ok(result),
@@ -324,14 +288,14 @@ impl FollowerLog {
     }
 
     /// Records a response. Returns whether openraft may get it.
-    fn admit(&self, result: &StreamAppendResult<Config>, is_in_doubt: bool) -> bool {
+    fn admit(&self, result: &AppendResult<Config>, is_in_doubt: bool) -> bool {
         let missing = match result {
             Ok(through) => {
                 self.acknowledgements.note_appended(self.id, self.term, *through);
                 return true;
             }
-            Err(StreamAppendError::HigherVote(_)) => return true,
-            Err(StreamAppendError::Conflict(id)) => id.index,
+            Err(AppendError::HigherVote(_)) => return true,
+            Err(AppendError::Conflict { log_id, .. }) => log_id.index,
         };
 
         let conflict = Conflict { missing, before: self.before, required: self.required, is_in_doubt };
@@ -348,10 +312,10 @@ struct AppendResponses {
 }
 
 impl AppendResponses {
-    async fn next(&mut self) -> Rpc<Option<StreamAppendResult<Config>>> {
+    async fn next(&mut self) -> Rpc<Option<AppendResult<Config>>> {
         let mut sent_before_wait = self.sent.load(Ordering::Relaxed);
         let response = loop {
-            match tokio::time::timeout(RESPONSE_TIMEOUT, self.responses.next()).await {
+            match timeout(RESPONSE_TIMEOUT, self.responses.next()).await {
                 Ok(response) => break response,
                 // A request sent before this wait began has had no response during all of it.
                 Err(_) if sent_before_wait > self.received => {
@@ -389,12 +353,12 @@ fn streaming_error(error: PeerError) -> StreamingError<Config> {
 
 /// Checks a snapshot that a member could not use, and replaces it if it is damaged, so that the next attempt uses
 /// another one. Other rejections are not related to the file.
-async fn replace_if_damaged(store: &Arc<Store>, file: SnapshotFile, error: &PeerError) {
+async fn replace_if_damaged(store: &Weak<Store>, file: SnapshotFile, error: &PeerError) {
     if !matches!(error, PeerError::Rejected(Rejection::Unavailable(_))) {
         return;
     }
 
-    let store = Arc::clone(store);
+    let Some(store) = store.upgrade() else { return };
     match executor::blocking(move || store.replace_if_damaged(&file)).await {
         Ok(Ok(_)) => {}
         Ok(Err(error)) => {
@@ -415,16 +379,28 @@ fn connection_lost(why: &str) -> RPCError<Config> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compression::Compression;
-    use crate::disk::MemoryVolume;
-    use crate::files::MemoryFiles;
     use crate::log::EntryId;
     use crate::peers::InProcessTransport;
     use crate::raft::Transport;
     use crate::raft::state_machine::log_id;
-    use crate::store::{MemoryLimits, Options};
     use futures_util::FutureExt;
     use openraft::impls::leader_id_std::LeaderId;
+
+    /// A network in which no other member runs.
+    fn network() -> Network {
+        let peers = InProcessTransport::default().peers(1, 2);
+        let links = Arc::new(Links::new(RESPONSE_TIMEOUT));
+        Network::new(peers, Weak::new(), Arc::default(), links, Arc::default())
+    }
+
+    fn option() -> RPCOption {
+        RPCOption::new(Duration::from_secs(1))
+    }
+
+    fn heartbeat() -> AppendEntriesRequest<Config> {
+        let vote = Vote { leader_id: LeaderId { term: 1, voted_for: 2 }, committed: true };
+        AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None }
+    }
 
     #[test]
     fn conflict_at_an_acknowledged_entry_is_admitted_only_for_a_repair() {
@@ -435,7 +411,8 @@ mod tests {
             FollowerLog { id: 2, term: 5, before, required: before.appended, acknowledgements }
         };
         let entry = |index| log_id(EntryId { term: 5, index });
-        let conflict = Err(StreamAppendError::Conflict(entry(74)));
+        let conflict_at = |index| Err(AppendError::Conflict { log_id: entry(index), hint: None });
+        let conflict = conflict_at(74);
 
         let late_heartbeat = new_stream();
         assert!(new_stream().admit(&conflict, false), "nothing was acknowledged yet");
@@ -450,49 +427,42 @@ mod tests {
         assert!(!late_heartbeat.admit(&conflict, true), "this loss was repaired already");
 
         acknowledgements.note_installed(2, 5, Some(entry(200)));
-        assert!(new_stream().admit(&Err(StreamAppendError::Conflict(entry(200))), false));
+        assert!(new_stream().admit(&conflict_at(200), false));
         assert!(!new_stream().admit(&conflict, false), "the follower has lost more than the snapshot");
 
         acknowledgements.note_installed(2, 5, Some(entry(200)));
         let late_heartbeat = new_stream();
         assert!(new_stream().admit(&Ok(Some(entry(210))), false));
-        let conflict = Err(StreamAppendError::Conflict(entry(200)));
+        let conflict = conflict_at(200);
         assert!(!late_heartbeat.admit(&conflict, false), "later entries have counted for a commit");
     }
 
     #[tokio::test]
     async fn connects_only_when_there_is_a_request() {
-        let options = Options {
-            volume: Arc::new(MemoryVolume::new()),
-            snapshots: Arc::new(MemoryFiles::new()),
-            memory_limits: MemoryLimits::default(),
-            compression: Compression::default(),
-        };
-        let store = Store::open(options, |_| Ok::<_, crate::store::OpenError>(None)).unwrap();
-        let mut network = Network::new(
-            InProcessTransport::default().peers(1, 2),
-            Arc::new(store),
-            Arc::default(),
-            Arc::default(),
-            Arc::default(),
-            Arc::new(Links::new(RESPONSE_TIMEOUT)),
-            Arc::default(),
-        );
-        let mut connection = network.new_client(3, &Member::default()).await;
-        let option = || RPCOption::new(Duration::from_secs(1));
+        let mut connection = network().new_client(3, &Member::default()).await;
 
         // openraft delays its retries in this stream.
         let waiting = connection.stream_append(stream::pending(), option());
         assert!(waiting.now_or_never().is_none(), "the member was contacted without a request");
 
-        let leader_id = LeaderId { term: 1, voted_for: 2 };
-        let vote = Vote { leader_id, committed: true };
-        let request =
-            AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        let result = connection.append_entries(request, option()).await;
+        let result = connection.append_entries(heartbeat(), option()).await;
         assert!(matches!(result, Err(RPCError::Unreachable(_))), "{result:?}");
 
         let silent = connection.stream_append(stream::empty(), option()).await;
         assert_eq!(silent.map(|responses| responses.boxed().count().now_or_never()).ok(), Some(Some(0)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn gives_up_a_heartbeat_without_a_response() {
+        let (sender, requests) = lockstep_requests(AppendRequest::default());
+        let responses = stream::iter([Ok(AppendResponse::default())]).chain(stream::pending());
+        let (_, silent) = LockstepStream::open(sender, responses.boxed()).await.unwrap();
+        let mut connection = network().new_heartbeat_client(3, &Member::default()).await;
+        connection.heartbeats = Some(silent);
+
+        let result = timeout(2 * RESPONSE_TIMEOUT, connection.append_entries(heartbeat(), option())).await;
+
+        assert!(matches!(result, Ok(Err(RPCError::Network(_)))), "{result:?}");
+        assert_eq!(requests.count().await, 2, "the stream has ended, so the next heartbeat opens a new one");
     }
 }

@@ -100,6 +100,12 @@ impl Applier {
 
     /// Applies entries in order and sends the results to the waiting clients.
     async fn apply_all(&self, entries: Vec<EntryResponder<Config>>) -> io::Result<()> {
+        for (entry, _) in &entries {
+            if self.changes_voters(entry)? {
+                CrashPoint::VotersChanging.reach();
+            }
+        }
+
         let (batch, waiting): (Vec<_>, Vec<Option<ApplyResponder<Config>>>) = entries
             .into_iter()
             .map(|(entry, waiting)| (committed_entry(entry, waiting.is_some()), waiting))
@@ -127,6 +133,13 @@ impl Applier {
             }
         }
         Ok(())
+    }
+
+    /// Whether an entry has other voters than the applied state, if that has any.
+    fn changes_voters(&self, entry: &Entry) -> io::Result<bool> {
+        let EntryPayload::Membership(next) = &entry.payload else { return Ok(false) };
+        let Some((_, applied)) = self.store.membership() else { return Ok(false) };
+        Ok(decode_membership(applied)?.get_joint_config() != next.get_joint_config())
     }
 }
 
@@ -209,12 +222,7 @@ fn committed_entry(entry: Entry, is_awaited: bool) -> CommittedEntry {
     let content = match entry.payload {
         EntryPayload::Blank => EntryContent::Blank,
         EntryPayload::Normal(proposal) => EntryContent::Command(proposal.0),
-        EntryPayload::Membership(membership) => {
-            if membership.get_joint_config().len() > 1 {
-                CrashPoint::MembershipJoint.reach();
-            }
-            EntryContent::Membership(encode_membership(&membership))
-        }
+        EntryPayload::Membership(membership) => EntryContent::Membership(encode_membership(&membership)),
     };
     CommittedEntry { entry_id, content, is_awaited }
 }

@@ -1,13 +1,11 @@
 //! Type parameters of openraft, and the adapter from tokio to its runtime. In simulations, the random numbers for
 //! election timeouts come from the simulation.
 
-use super::network::RESPONSE_TIMEOUT;
 use super::proposal_queue::ProposalResponder;
 use crate::executor;
 use crate::snapshots::SnapshotFile;
 use crate::store::ApplyResult;
 use bytes::Bytes;
-use openraft::vote::RaftLeaderId;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime, impls};
 use rand_of_openraft::SeedableRng;
 use rand_of_openraft::rngs::SmallRng;
@@ -15,26 +13,16 @@ use std::fmt;
 use std::future::Future;
 use std::time::Duration;
 
-/// openraft configuration: standard Raft with one leader per term.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Config;
-
-// `declare_raft_types!` can't set the responder.
-impl openraft::RaftTypeConfig for Config {
-    type D = Proposal;
-    type R = ApplyResult;
-    type NodeId = u64;
-    type Node = Member;
-    type Term = u64;
-    type LeaderId = impls::leader_id_std::LeaderId<u64, u64>;
-    type Vote = impls::Vote<Self::LeaderId>;
-    type Payload = openraft::EntryPayload<Proposal, u64, Member>;
-    type Entry = openraft::Entry<<Self::LeaderId as RaftLeaderId>::Committed, Self::Payload>;
-    type Responder<T: OptionalSend + 'static> = ProposalResponder<T>;
-    type Batch<T: OptionalSend + 'static> = impls::InlineBatch<T>;
-    type AsyncRuntime = Runtime;
-    type ErrorSource = impls::BoxedErrorSource;
-}
+openraft::declare_raft_types!(
+    /// openraft configuration: standard Raft with one leader per term.
+    pub(super) Config:
+        D = Proposal,
+        R = ApplyResult,
+        Node = Member,
+        LeaderId = impls::leader_id_std::LeaderId<u64, u64>,
+        Responder<T> = ProposalResponder<T>,
+        AsyncRuntime = Runtime,
+);
 
 /// Term and index of an entry.
 pub(super) type LogId = openraft::type_config::alias::LogIdOf<Config>;
@@ -51,7 +39,7 @@ pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<Config, Snap
 /// Membership and the entry that set it.
 pub(super) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<Config>;
 /// Membership.
-pub(super) type Membership = openraft::Membership<u64, Member>;
+pub(super) type Membership = impls::Membership<u64, Member>;
 
 /// An encoded command. It is encoded once by the member that proposes it, and decoded by every member that applies it.
 #[derive(Clone, PartialEq, Eq)]
@@ -122,13 +110,11 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::sleep_until(deadline)
     }
 
-    /// openraft limits its requests to other members with this: a heartbeat to the heartbeat interval, and a vote to
-    /// less than the election timeout. It has no setting for these limits, and would discard later responses.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration.max(RESPONSE_TIMEOUT), future)
+        TokioRuntime::timeout(duration, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

@@ -1,4 +1,4 @@
-//! The election timer. It replaces that of openraft, which is polled fifty times a second, waits up to two
+//! The election timer. It replaces that of openraft, which does not know whether a member may lead, waits up to two
 //! election timeouts for a silent leader, and gives up an election while its votes are still being synced.
 //!
 //! Every campaign begins with a pre-vote, so one that starts needlessly does not disturb a leader.
@@ -42,7 +42,7 @@ impl Role {
 impl Consensus {
     /// Campaigns whenever this member has been without a leader for too long. Runs until consensus stops.
     pub(super) async fn start_elections(&self) -> Result<(), ConsensusError> {
-        let mut changes = self.raft.server_metrics();
+        let mut changes = self.role_changes.clone();
         let mut previous = self.role().await?;
         let mut due = Instant::now() + self.retry_delay();
 

@@ -1,4 +1,4 @@
-//! Heartbeats: when a leader sends them, and how a follower responds without waiting for its disk.
+//! When a leader sends heartbeats.
 //!
 //! A leader without a quorum pauses its heartbeats, because the followers that it still reaches would never vote
 //! for another member. That is etcd's CheckQuorum. openraft can't step down, so after a pause it tries again.
@@ -7,11 +7,10 @@
 use super::error::stopped;
 use super::status::has_other_members;
 use super::{Consensus, ConsensusError};
-use crate::raft::types::{Config, Instant, LogId, Vote};
+use crate::raft::types::{Config, Instant, Vote};
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -81,41 +80,6 @@ impl Consensus {
             return Some(Instant::now());
         }
         self.metrics.borrow_watched().last_quorum_acked.map(|acked| acked.into_inner())
-    }
-
-    /// Handles an append request without entries. openraft responds only when all entries that it has received
-    /// are durable, so slow disks would cost the leader its quorum.
-    pub(super) async fn handle_heartbeat(
-        &self,
-        request: AppendEntriesRequest<Config>,
-    ) -> Result<StreamAppendResult<Config>, ConsensusError> {
-        let vote = request.vote;
-        let previous = request.prev_log_id;
-
-        // Asked after the request has arrived: the response confirms reads that began before it was sent.
-        let is_accepted = async {
-            let follows = self.inspect(move |state| *state.vote_ref() == vote).await;
-            follows == Ok(true) && self.is_durable(vote, previous)
-        };
-
-        tokio::select! {
-            biased;
-            response = self.raft.append_entries(request) => {
-                let response = response.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
-                Ok(response.into_stream_result(previous, previous))
-            }
-            true = is_accepted => Ok(Ok(previous)),
-        }
-    }
-
-    /// Whether the log of this leader is known to be durable here, up to `entry`. The leader may count the
-    /// response for a commit.
-    fn is_durable(&self, leader: Vote, entry: Option<LogId>) -> bool {
-        let Some(entry) = entry else { return true };
-        let flushed = self.raft.watch_log_progress().get().and_then(|point| point.last_log_id);
-
-        // A log that has an entry of this leader's term also has the same entries before it.
-        flushed.is_some_and(|last| last.leader_id.term == leader.leader_id.term && last.index >= entry.index)
     }
 }
 

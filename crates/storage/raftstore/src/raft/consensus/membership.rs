@@ -32,7 +32,7 @@ impl Consensus {
         self.change(self.removal(id)).await
     }
 
-    /// Removes a member and adds a learner. One entry begins both, so neither happens without the other.
+    /// Removes a member and adds a learner. One entry has both, so neither happens without the other.
     ///
     /// # Errors
     /// As [`add_learner`](Self::add_learner).
@@ -65,7 +65,7 @@ impl Consensus {
     }
 
     /// Whether this member knows of a joint consensus, in which majorities of both the old and the new voters are
-    /// needed.
+    /// needed. Only leaders of 0.4 begin one.
     pub fn is_in_joint_consensus(&self) -> bool {
         self.metrics.borrow_watched().membership_config.membership().get_joint_config().len() > 1
     }
@@ -80,7 +80,7 @@ impl Consensus {
             let membership = role.membership_config.membership();
             let is_joining = |id: u64| membership.get_node(&id).is_some_and(|member| member.joins_as_voter);
             let is_joint = membership.get_joint_config().len() > 1;
-            role.state.is_leader() && (is_joint || membership.learner_ids().any(is_joining))
+            role.state.is_leader() && (is_joint || membership.non_write_voter_ids().any(is_joining))
         });
         unfinished.await.map(drop)
     }
@@ -94,26 +94,16 @@ impl Consensus {
         self.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
-    /// Changing voters takes two entries. If the second is rejected for any reason, the first was written,
-    /// and the next leader completes the change.
+    /// No change adds or removes more than one voter, so it is a single entry (Raft dissertation, section 4.1).
     async fn change(&self, change: ChangeMembers<u64, Member>) -> Result<(), ConsensusError> {
-        // A leader that has removed itself steps down a moment later. openraft would accept a change until
-        // then, and asserts that it does not.
+        // A leader that has removed itself stops a moment later, and the outcome of another change would be unknown.
         if self.members().iter().all(|member| member.id != self.id) {
             return Err(ConsensusError::NotLeader(None));
         }
 
-        let membership_log_id = || *self.metrics.borrow_watched().membership_config.log_id();
-        let before = membership_log_id();
-        match self.raft.change_membership(change, false).await.map_err(not_written) {
-            Ok(written) => {
-                self.membership_published(written.log_id).await;
-                Ok(())
-            }
-            // The first entry was written, so the error must not say that nothing was changed.
-            Err(_) if membership_log_id() != before => Err(ConsensusError::LeaderChanged),
-            Err(error) => Err(error),
-        }
+        let written = self.raft.change_membership(change, false).await.map_err(not_written)?;
+        self.membership_published(written.log_id).await;
+        Ok(())
     }
 
     /// Waits until [`members`](Self::members) has the change in this entry, or consensus stops. openraft may

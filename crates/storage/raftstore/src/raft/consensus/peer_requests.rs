@@ -19,7 +19,7 @@ use crate::raft::types::{LogId, Vote};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream, Fuse};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use parking_lot::Mutex;
 use pintle_wire::pintle::peer::{self as wire, AppendRequest};
 use std::collections::VecDeque;
@@ -77,7 +77,7 @@ impl Consensus {
             response_counter.count();
 
             // Raft assumes that an acknowledged entry is never lost. The leader may have committed it on that basis.
-            if let Ok(Err(StreamAppendError::Conflict(missing))) = &result
+            if let Ok(Err(AppendError::Conflict { log_id: missing, .. })) = &result
                 && missing.index < acknowledged.load(Ordering::SeqCst)
                 && !is_in_doubt
             {
@@ -106,7 +106,7 @@ impl Consensus {
     fn respond_in_order(
         &self,
         requests: BoxStream<'static, AppendEntriesRequest<Config>>,
-    ) -> BoxStream<'static, Result<StreamAppendResult<Config>, ConsensusError>> {
+    ) -> BoxStream<'static, Result<AppendResult<Config>, ConsensusError>> {
         let parts = stream::unfold(Some((self.clone(), requests)), |state| async move {
             let (consensus, mut requests) = state?;
             let request = requests.next().await?;
@@ -120,7 +120,8 @@ impl Consensus {
                 return Some((hold_repeated(responses, hold_max), None));
             }
 
-            let result = consensus.handle_heartbeat(request).await;
+            let result = consensus.raft.append_entries(request).await;
+            let result = result.map_err(|error| ConsensusError::Stopped(error.to_string()));
             let state = if matches!(result, Ok(Ok(_))) { Some((consensus, requests)) } else { None };
             Some((stream::iter([result]).boxed(), state))
         });
@@ -197,7 +198,8 @@ impl Consensus {
         }
 
         let pre_vote = request.pre_vote;
-        let request = read_vote_request(request).map_err(invalid_message)?;
+        let own_vote = self.inspect(|state| *state.vote_ref()).await.map_err(|error| unavailable(&error))?;
+        let request = read_vote_request(request, own_vote).map_err(invalid_message)?;
         let last = request.last_log_id.as_ref().map(entry_id).unwrap_or_default();
         self.participation.lock().check_candidate(last)?;
 
@@ -397,7 +399,7 @@ impl Drop for ResponseCounter {
     }
 }
 
-type Response = Result<StreamAppendResult<Config>, ConsensusError>;
+type Response = Result<AppendResult<Config>, ConsensusError>;
 
 struct HeldResponses {
     responses: Fuse<BoxStream<'static, Response>>,
@@ -410,7 +412,7 @@ struct HeldResponses {
 /// cost the follower a message and the leader a wake-up. They share the message of the next response instead.
 ///
 /// Delays each response that acknowledges nothing new until the next one is ready, for at most `hold_max`. Not for
-/// heartbeats, whose responses confirm reads.
+/// heartbeats, because reads wait for their responses.
 fn hold_repeated(
     responses: BoxStream<'static, Response>,
     hold_max: Duration,

@@ -156,20 +156,30 @@ impl Consensus {
         self.wait_for_role(has_other_members).await.map(drop)
     }
 
-    /// Waits for a vote, state or membership. Unlike the other metrics, these do not change with every message.
+    /// Waits for a vote, state, leader or membership. Unlike other metrics, these do not change with every message.
     pub(super) async fn wait_for_role(
         &self,
         is_reached: impl Fn(&RaftServerMetrics<Config>) -> bool + Send,
     ) -> Result<RaftServerMetrics<Config>, ConsensusError> {
-        self.raft.server_metrics().wait_until(is_reached).await.map_err(|_| ended())
+        let metrics = self.raft.server_metrics();
+        let mut changes = self.role_changes.clone();
+        loop {
+            // Marked before the check, so that a change in between is not missed.
+            changes.mark_unchanged();
+            let role = metrics.borrow_watched().clone();
+            if is_reached(&role) {
+                return Ok(role);
+            }
+            changes.changed().await.map_err(|_| ended())?;
+        }
     }
 
     /// Waits until consensus stops because of an error, and returns the error.
     pub async fn failure(&self) -> String {
-        // Other metrics change with every entry. They have the reason at the end.
-        let mut server_metrics = self.raft.server_metrics();
+        // The metrics change with every entry. They have the reason at the end.
+        let mut changes = self.role_changes.clone();
         loop {
-            let has_ended = server_metrics.changed().await.is_err();
+            let has_ended = changes.changed().await.is_err();
             if let Err(fatal) = &self.metrics.borrow_watched().running_state {
                 return fatal.to_string();
             }
