@@ -1,7 +1,7 @@
 //! What the cluster does from any state on, if nothing fails any more and all members reach each other.
 
 use crate::world::{
-    ALL, DataDir, Files, MACHINES, Process, Step, World, groups, is_quorum, membership, others,
+    ALL, Files, MACHINES, Machine, Process, Step, World, groups, is_quorum, membership, others,
 };
 use pintle_raftstore::node::recovery::State;
 
@@ -21,7 +21,7 @@ impl World {
     }
 
     /// Whether each machine that an operator has not removed gets a voter with every committed entry. The only help is
-    /// an operator who empties a directory whose member has said that it was removed.
+    /// an operator who stops a frozen member, and tells a member that has exited to replace its lost directory.
     pub(crate) fn heals(&self) -> bool {
         let mut world = self.clone();
         for _ in 0..ROUNDS_MAX {
@@ -36,10 +36,12 @@ impl World {
     }
 
     fn take_turn(&mut self, machine: usize) {
-        if self.machines[machine].process == Process::Exited {
-            self.machines[machine].dir = DataDir::new(machine);
-            self.machines[machine].process = Process::Starting;
+        // The advice of a frozen member is to stop it only while the others are healthy.
+        let others_have_all = self.confirmed_leader().is_some();
+        if self.machines[machine].process == Process::Frozen && others_have_all {
+            self.end_process(machine, Process::Starting);
         }
+        self.take(Step::Tell(machine));
         self.take(Step::Recover { member: machine, reached: ALL });
 
         if self.confirmed_leader().is_none() {
@@ -74,6 +76,7 @@ impl World {
     }
 
     fn is_intact(&self, machine: usize) -> bool {
-        self.machines[machine].dir.state == State::Member && self.machines[machine].files == Files::InPlace
+        let Machine { dir, files, .. } = &self.machines[machine];
+        dir.state == State::Member && !dir.is_damaged && *files == Files::InPlace
     }
 }

@@ -11,8 +11,8 @@
 //! healing   what the cluster does when nothing fails any more
 //! ```
 //!
-//! The model leaves these to the simulation: the first start of a cluster, joint consensus, snapshots, disks that go
-//! back in time, and whatever happens in the middle of an election or a survey.
+//! The model leaves these to the simulation: the first start of a cluster, joint consensus, snapshots, older copies
+//! of a directory that still have its ID, and whatever happens in the middle of an election or a survey.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod healing;
@@ -32,7 +32,7 @@ use world::{MACHINES, Rule, Step, World};
 #[derive(Clone, Copy, Debug, Parser)]
 #[command(name = "cargo model-check")]
 struct Bounds {
-    /// Number of mishaps. Read errors and deletions can hit several members at once
+    /// Number of mishaps. Most kinds can hit several members at once
     #[arg(long, default_value_t = 1)]
     mishaps: u8,
     /// Highest Raft term
@@ -82,6 +82,9 @@ impl Model for Bounds {
             }),
             Property::always("no two directories have the same ID", |_, world: &World| {
                 world.broken != Some(Rule::OneDirectoryForEachId)
+            }),
+            Property::always("an empty directory or log replaces its member only when told to", |_, world: &World| {
+                world.broken != Some(Rule::ReplaceOnlyWhenTold)
             }),
             Property::always("a healthy majority heals all members", |_, world: &World| {
                 world.broken.is_some() || !world.has_healthy_majority() || world.heals()

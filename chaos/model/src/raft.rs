@@ -1,10 +1,10 @@
 //! Raft, with atomic elections and one change of the members at a time.
 
 use crate::world::{
-    Entry, FOLLOWING, Group, MACHINES, Member, Membership, Process, Rule, World, is_quorum, membership,
+    Entry, Group, MACHINES, Member, Membership, Process, Rule, World, is_quorum, membership,
     require,
 };
-use pintle_raftstore::node::recovery::{Event, State};
+use pintle_raftstore::node::recovery::State;
 
 impl World {
     pub(crate) fn elect(&mut self, candidate: usize, voters: Group) -> Option<()> {
@@ -16,9 +16,8 @@ impl World {
         let mut term = 0;
         for voter in voters() {
             let machine = &self.machines[voter];
-            let claimed = machine.dir.state.doubt().map(|doubt| doubt.through).unwrap_or_default();
             require(machine.is_member(members[voter]) && members[voter]?.is_voter)?;
-            require(own.dir.last() >= machine.dir.last().max(claimed))?;
+            require(own.dir.last() >= machine.dir.last())?;
             term = term.max(machine.dir.term + 1);
         }
 
@@ -27,7 +26,7 @@ impl World {
         }
         for voter in voters() {
             self.machines[voter].dir.term = term;
-            self.machines[voter].process = FOLLOWING;
+            self.machines[voter].process = Process::Following;
         }
         self.machines[candidate].process = Process::Leading { matched: [0; MACHINES] };
         self.append(candidate, members)
@@ -45,7 +44,7 @@ impl World {
         require(to.is_member(membership(&from.dir.log)[follower]))?;
         if to.dir.term > from.dir.term {
             from.dir.term = to.dir.term;
-            from.process = FOLLOWING;
+            from.process = Process::Following;
             return Some(());
         }
 
@@ -53,20 +52,17 @@ impl World {
         require(count > to.dir.log.len())?;
         to.dir.log = entries.to_vec();
         to.dir.term = from.dir.term;
-        to.process = FOLLOWING;
+        to.process = Process::Following;
         matched[follower] = entries.len();
 
-        self.commit(leader)?;
-        self.record_membership(follower);
-        self.handle(follower, Event::Durable(self.machines[follower].dir.last()));
-        Some(())
+        self.commit(leader)
     }
 
     pub(crate) fn promote(&mut self, leader: usize, learner: usize) -> Option<()> {
         let member = membership(&self.committed)[learner]?;
         // The real leader, too, promotes a learner that is still behind.
         require(!member.is_voter && self.machines[learner].is_member(Some(member)))?;
-        self.change(leader, learner, Some(Member { is_voter: true, ..member }))
+        self.change(leader, learner, Some(Member { is_voter: true, claimant: None, ..member }))
     }
 
     pub(crate) fn remove(&mut self, leader: usize, member: usize) -> Option<()> {
@@ -128,17 +124,7 @@ impl World {
         }
         // Acknowledgements of committed entries no longer matter, and would only multiply the states.
         *matched = matched.map(|count| if count > self.committed.len() { count } else { 0 });
-        self.record_membership(leader);
         Some(())
     }
 
-    fn record_membership(&mut self, machine: usize) {
-        let applied = &self.committed[..self.committed_on(machine)];
-        let members = membership(applied);
-        let dir = &mut self.machines[machine].dir;
-        if members[machine].is_some_and(|member| member.id == dir.id) {
-            let earlier = applied.iter().take_while(|entry| entry.membership != members).count();
-            dir.recorded = dir.recorded.max(earlier + 1);
-        }
-    }
 }

@@ -4,7 +4,6 @@ use crate::Bounds;
 use crate::mishaps::Mishap;
 use pintle_raftstore::log::EntryId;
 use pintle_raftstore::node::recovery::State;
-use pintle_raftstore::raft::Doubt;
 
 pub(crate) const MACHINES: usize = 3;
 /// The cluster has grown from one member, so its first membership has only the founder.
@@ -22,6 +21,8 @@ pub(crate) struct Member {
     pub(crate) id: u8,
     pub(crate) is_used: bool,
     pub(crate) is_voter: bool,
+    /// The number of the directory that has claimed the ID, until the member becomes a voter.
+    pub(crate) claimant: Option<u8>,
 }
 
 /// A log entry, with the membership that holds from it on.
@@ -38,11 +39,9 @@ pub(crate) struct DataDir {
     pub(crate) term: u8,
     /// The first entry has the index 1.
     pub(crate) log: Vec<Entry>,
-    /// The index of the committed membership in `member.json`, or 0.
-    pub(crate) recorded: usize,
-    /// The entries that the next start will miss.
-    pub(crate) missing: Option<Doubt>,
-    pub(crate) is_loss_accepted: bool,
+    /// Its number, while it has no ID.
+    pub(crate) claimant: Option<u8>,
+    pub(crate) is_damaged: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -50,26 +49,23 @@ pub(crate) enum Files {
     InPlace,
     /// Only the running process has them.
     Deleted,
-    /// They are intact, but reads of the log fail. The state that can be read has this many entries.
-    Unreadable {
-        applied: usize,
-    },
+    /// They are intact, but reads of one file fail.
+    Unreadable,
+    /// They are intact, but the disk of the log is not mounted.
+    LogMissing,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Process {
     Starting,
-    Following {
-        claimed: Option<u8>,
-    },
+    Following,
     /// With the number of entries that each machine has acknowledged.
     Leading {
         matched: [usize; MACHINES],
     },
+    Frozen,
     Exited,
 }
-
-pub(crate) const FOLLOWING: Process = Process::Following { claimed: None };
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Machine {
@@ -78,6 +74,10 @@ pub(crate) struct Machine {
     pub(crate) unmounted: Option<DataDir>,
     pub(crate) files: Files,
     pub(crate) process: Process,
+    /// Whether an operator has told its member to replace a lost directory.
+    pub(crate) is_told: bool,
+    /// How many numbers its directories have drawn. Each is new, as a random one would be.
+    pub(crate) numbers_drawn: u8,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -85,6 +85,7 @@ pub(crate) enum Rule {
     KeepCommittedEntries,
     DestroyNoLastCopy,
     OneDirectoryForEachId,
+    ReplaceOnlyWhenTold,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -131,12 +132,10 @@ pub(crate) enum Step {
         member: usize,
         reached: Group,
     },
-    /// A process ends, and forgets the ID that it has claimed.
-    Crash(usize),
     Mishap(Mishap),
+    Tell(usize),
     MountVolume(usize),
-    EndReadErrors(usize),
-    AcceptLoss(usize),
+    ReturnFiles(usize),
 }
 
 impl Step {
@@ -144,7 +143,7 @@ impl Step {
         let mut steps: Vec<Step> = Mishap::all().map(Step::Mishap).collect();
         for one in 0..MACHINES {
             steps.extend(
-                [Step::Crash, Step::MountVolume, Step::EndReadErrors, Step::AcceptLoss].map(|step| step(one)),
+                [Step::Tell, Step::MountVolume, Step::ReturnFiles].map(|step| step(one)),
             );
             steps.push(Step::Write { leader: one });
             for group in groups().filter(|group| group[one]) {
@@ -164,19 +163,20 @@ impl Step {
 
 impl World {
     pub(crate) fn new(leader: usize, bounds: &Bounds) -> World {
-        let all: Membership = [0, 1, 2].map(|id| Some(Member { id, is_used: true, is_voter: true }));
+        let all: Membership = [0, 1, 2].map(|id| Some(Member { id, is_used: true, is_voter: true, claimant: None }));
         let log = [[all[0], None, None], all].map(|membership| Entry { term: 1, membership }).to_vec();
         let machines = std::array::from_fn(|machine| Machine {
             dir: DataDir {
                 state: State::Member,
                 term: 1,
                 log: log.clone(),
-                recorded: log.len(),
                 ..DataDir::new(machine)
             },
             unmounted: None,
             files: Files::InPlace,
-            process: if machine == leader { Process::Leading { matched: [0; MACHINES] } } else { FOLLOWING },
+            process: if machine == leader { Process::Leading { matched: [0; MACHINES] } } else { Process::Following },
+            is_told: false,
+            numbers_drawn: 0,
         });
 
         World {
@@ -201,11 +201,10 @@ impl World {
             Step::Promote { leader, learner } => world.promote(leader, learner),
             Step::Remove { leader, member } => world.remove(leader, member),
             Step::Recover { member, reached } => world.recover(member, reached),
-            Step::Crash(machine) => world.crash(machine),
+            Step::Tell(machine) => world.tell(machine),
             Step::Mishap(mishap) => world.inflict(mishap),
             Step::MountVolume(machine) => world.mount_volume(machine),
-            Step::EndReadErrors(machine) => world.end_read_errors(machine),
-            Step::AcceptLoss(machine) => world.accept_loss(machine),
+            Step::ReturnFiles(machine) => world.return_files(machine),
         }?;
         (world != *self).then_some(world)
     }
@@ -238,9 +237,8 @@ impl DataDir {
             id: machine as u8,
             term: 0,
             log: Vec::new(),
-            recorded: 0,
-            missing: None,
-            is_loss_accepted: false,
+            claimant: None,
+            is_damaged: false,
         }
     }
 
@@ -251,7 +249,7 @@ impl DataDir {
 
 impl Machine {
     pub(crate) fn is_running(&self) -> bool {
-        matches!(self.process, Process::Following { .. } | Process::Leading { .. })
+        matches!(self.process, Process::Following | Process::Leading { .. })
     }
 
     /// Whether the machine responds to Raft messages for this member.

@@ -46,7 +46,7 @@ pub(crate) async fn serve(
     let storage = options.storage.clone();
     let _report = options.faults.clone().map(crate::faults::announce).transpose()?;
     let config = config(options)?;
-    let backend = Backend::open(&storage).await?;
+    let backend = Backend::open(&storage, &stopping.announced).await?;
 
     let stopped = CancellationToken::new();
     let serving = async {

@@ -282,24 +282,6 @@ impl Peer for PeerConnection {
         })
     }
 
-    fn fetch_snapshot(
-        &self,
-        request: wire::FetchSnapshotRequest,
-    ) -> PeerFuture<'_, BoxStream<'static, Result<wire::SnapshotPart, PeerError>>> {
-        Box::pin(async move {
-            let net = &self.from.net;
-            let (sender, parts) = pipe(net, self.address()?, self.from.address, "fetched", reset_error);
-            let work = move |node: Node| async move {
-                let parts = node.snapshot_for_peer(&request).await?.map(Ok).boxed();
-                Handle::current().spawn(send_all(sender, parts));
-                Ok::<(), PeerError>(())
-            };
-
-            self.call("fetch", REQUEST_TIMEOUT, work).await?;
-            Ok(parts)
-        })
-    }
-
     fn read_index(&self, request: wire::ReadIndexRequest) -> PeerFuture<'_, wire::ReadIndexResponse> {
         let work = move |node: Node| async move { node.read_index_for_peer(request).await };
         Box::pin(self.call("read index", REQUEST_TIMEOUT, work))

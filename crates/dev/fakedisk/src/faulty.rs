@@ -80,6 +80,10 @@ impl<T: Files> Files for Faulty<T> {
 }
 
 impl File for Faulty<dyn File> {
+    fn is_deleted(&self) -> io::Result<bool> {
+        self.inner.is_deleted()
+    }
+
     fn size(&self) -> io::Result<u64> {
         self.inner.size()
     }
@@ -105,9 +109,9 @@ impl File for Faulty<dyn File> {
 }
 
 impl<T: Volume> Volume for Faulty<T> {
-    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+    fn open(&self, skipped: usize) -> Result<Option<Arc<dyn Disk>>, DiskError> {
         self.read_database()?;
-        let Some(disk) = self.inner.open()? else { return Ok(None) };
+        let Some(disk) = self.inner.open(skipped)? else { return Ok(None) };
         Ok(Some(self.wrap(disk)))
     }
 
@@ -145,6 +149,10 @@ impl Disk for Faulty<dyn Disk> {
 
     fn verify(&self, key: &[u8]) -> Result<(), DiskError> {
         self.inner.verify(key)
+    }
+
+    fn has_deleted_files(&self) -> io::Result<bool> {
+        self.inner.has_deleted_files()
     }
 
     fn write(&self, batch: Batch) -> Result<(), DiskError> {

@@ -9,7 +9,7 @@ use faulty::Faulty;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
 use pintle_raftstore::executor::Device;
 use pintle_raftstore::files::{Files, MemoryFiles};
-use pintle_raftstore::node::{DataDir, DataDirError, MemberFile};
+use pintle_raftstore::node::{DataDir, DataDirError, MemberFile, Part};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -133,6 +133,16 @@ impl DataDir for Disk {
 
     fn files(&self) -> Arc<dyn Files> {
         Arc::new(self.root.clone())
+    }
+
+    fn names(&self, part: Part) -> Result<Vec<String>, DataDirError> {
+        let names = match part {
+            Part::Log => self.log.list(),
+            Part::Snapshot => self.snapshots.list(),
+            Part::State => Ok(self.volume.newest().map(|_| "state-1".to_owned()).into_iter().collect()),
+            Part::Member => self.root.list(),
+        };
+        names.map_err(|source| DataDirError::Io { path: self.path(), source })
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

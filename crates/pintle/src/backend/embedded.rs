@@ -5,9 +5,9 @@
 //! the data directory later and add members.
 
 use crate::options::{ClientUrlTls, EmbeddedStorage};
-use crate::storage::{etcd_data_dir, history, metrics};
+use crate::storage::{etcd_data_dir, history, metrics, start_node};
 use pintle_command::clock;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::make_directory;
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::etcd_api::{self, routes};
@@ -73,13 +73,18 @@ impl EmbeddedNode {
     /// Opens the data directory, which is created if missing, and serves the etcd API.
     ///
     /// # Errors
-    /// If the directory is locked or unusable, or an address can't be listened on.
-    pub(super) async fn open(config: &EmbeddedStorage) -> Result<EmbeddedNode, Failure> {
+    /// If the directory is locked or unusable, an address can't be listened on, or `stop` is cancelled while the member
+    /// waits for its directory.
+    pub(super) async fn open(config: &EmbeddedStorage, stop: &CancellationToken) -> Result<EmbeddedNode, Failure> {
         let tls = config.tls.as_ref().map(|files| tls(files, &config.directory)).transpose()?;
         etcd_data_dir::reject(&config.directory)?;
-        make_directory(&config.directory, DIRECTORY_HELP)?;
+        let options = options(config);
+        if !options.is_restarted {
+            make_directory(&config.directory, DIRECTORY_HELP)?;
+        }
 
-        let started = Node::start(options(config), &InProcessTransport::default()).await;
+        let started = start_node(&options, &InProcessTransport::default(), stop).await;
+        let started = started.ok_or_else(|| failed("stopped while the embedded storage waited for its directory"))?;
         let node = started.map_err(|error| unusable(&config.directory, &error))?;
         node.forbid_new_members(SINGLE_MEMBER_REASON);
 
@@ -212,7 +217,8 @@ fn options(config: &EmbeddedStorage) -> node::Options {
         existing: false,
         token: TOKEN.to_owned(),
         is_disposable: false,
-        replaces_lost_member: true,
+        replaces_lost_member: false,
+        is_restarted: crate::restart::is_restarted(),
         timeouts: SINGLE_MEMBER,
         limits: Limits::default(),
         resource_limits: ResourceLimits {
@@ -266,9 +272,7 @@ fn unusable(directory: &Path, error: &node::StartError) -> Failure {
     match error {
         node::StartError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, IN_USE_HELP),
         // These name the choices themselves.
-        node::StartError::LostEntries { .. }
-        | node::StartError::LostLog { .. }
-        | node::StartError::LostData { .. } => Failure::Other(problem),
+        node::StartError::Refused(_) => Failure::Other(problem),
         _ => Failure::with_help(problem, UNUSABLE_HELP),
     }
 }

@@ -21,6 +21,7 @@ use pintle_storage::etcd::{ConfigError, Etcd};
 use pintle_storage::memory::Memory;
 use pintle_storage::{ClusterIndex, Storage, StorageClusters};
 use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
 
 /// Open storage backend.
 pub(crate) struct Backend {
@@ -35,7 +36,7 @@ impl Backend {
     ///
     /// # Errors
     /// If the data directory can't be opened, or a URL or TLS file is invalid.
-    pub(crate) async fn open(options: &StorageOptions) -> Result<Backend, Failure> {
+    pub(crate) async fn open(options: &StorageOptions, stop: &CancellationToken) -> Result<Backend, Failure> {
         let mut clients = Vec::new();
 
         // First, so that no error follows the start of an embedded member.
@@ -55,7 +56,7 @@ impl Backend {
                 client.into()
             }
             StorageBackend::Directory(config) => {
-                let embedded = node.insert(EmbeddedNode::open(config).await?);
+                let embedded = node.insert(EmbeddedNode::open(config, stop).await?);
                 embedded.storage().into()
             }
         };

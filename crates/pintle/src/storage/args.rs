@@ -70,9 +70,9 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "true",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
     pub(super) strict_reconfig_check: bool,
-    /// Rejoin the cluster with a new member ID if the data directory is empty or outdated. With false, the member waits
-    /// for an operator, so a missing volume can't fill the root disk
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "true",
+    /// Rejoin the cluster with a new member ID if the data directory or its log/ is empty. Set it only where an empty
+    /// directory can't be a volume that is not mounted. The file replace-lost-member in the data directory does this once
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
     replace_lost_member: bool,
     /// Declare the data disposable, as tests do: a new single member then starts without a delay. Writes are still synced
@@ -251,6 +251,7 @@ impl StorageArgs {
             token: self.initial_cluster_token.clone(),
             is_disposable: self.unsafe_no_fsync,
             replaces_lost_member: self.replace_lost_member,
+            is_restarted: crate::restart::is_restarted(),
             timeouts: RaftTimeouts {
                 heartbeat: Duration::from_millis(self.heartbeat_interval),
                 election: Duration::from_millis(self.election_timeout),

@@ -29,7 +29,7 @@ enum Check {
     DataCorruption,
     /// This member can read its own state.
     SerializableRead,
-    /// A majority confirms a read, the disk is not stalled, and no log entries are in doubt.
+    /// A majority confirms a read, the disk is not stalled, and the member is in Raft.
     LinearizableRead,
     /// This member votes.
     NonLearner,

@@ -8,7 +8,6 @@ pub(crate) mod etcd_data_dir;
 pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod metrics;
-mod peer_urls;
 mod profiles;
 mod threads;
 pub(crate) mod tls;
@@ -25,12 +24,12 @@ use crate::systemd;
 use crate::telemetry;
 use crate::umask;
 use futures_util::future::join_all;
-use peer_urls::PeerUrls;
 use pintle_archive::HistoryLimits;
 use pintle_command::failure::{Failure, failed};
 use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::node::{FatalError, MEMBER_FILE, Node, Options, StartError, parse_peer_url};
+use pintle_raftstore::peers;
 use pintle_raftstore::raft::Transport;
 use pintle_raftstore::serve::{HostWhitelist, Listener, ServerTls, serve};
 use pintle_storage::dial::EndpointTarget;
@@ -125,7 +124,7 @@ struct Member {
     clients: JoinSet<Result<(), Failure>>,
     leaving: CancellationToken,
     /// Listeners for members. They end when `stopped` is cancelled.
-    peers: PeerUrls,
+    peers: JoinSet<Result<(), Failure>>,
     stopped: CancellationToken,
     /// Listeners for metrics, and other tasks. They end last.
     serving: JoinSet<Result<(), Failure>>,
@@ -144,9 +143,9 @@ impl Member {
 
         let clients = bind_for_clients(args, &args.listen_client_urls, client_tls.as_ref()).await?;
         let http_clients = bind_for_clients(args, &args.listen_client_http_urls, client_tls.as_ref()).await?;
-        let mut peers = Vec::new();
+        let mut peer_listeners = Vec::new();
         for url in &args.listen_peer_urls {
-            peers.push(
+            peer_listeners.push(
                 bind(url, &args.listen_peer_urls, peer_tls.as_ref(), "--peer-cert-file and --peer-key-file")
                     .await?,
             );
@@ -166,11 +165,8 @@ impl Member {
             }
         }
 
-        let stopped = CancellationToken::new();
-        let mut peers = PeerUrls::new(peers, peer_tls.clone(), stopped.clone());
-        let Some(node) = start_node(&options, &peer_transport, &mut peers, stop).await? else {
-            return Ok(None);
-        };
+        let Some(started) = start_node(&options, &peer_transport, stop).await else { return Ok(None) };
+        let node = started.map_err(start_failure)?;
         node.set_strict_reconfig_check(args.strict_reconfig_check).await;
         let mut member = Member {
             _exported: metrics::export(&node),
@@ -179,8 +175,8 @@ impl Member {
             archived: CancellationToken::new(),
             clients: JoinSet::new(),
             leaving: CancellationToken::new(),
-            peers,
-            stopped,
+            peers: JoinSet::new(),
+            stopped: CancellationToken::new(),
             serving: JoinSet::new(),
         };
 
@@ -214,7 +210,11 @@ impl Member {
             }
         }
 
-        member.peers.serve(member.node.clone());
+        let peer_routes = peers::routes(member.node.clone());
+        for listener in peer_listeners {
+            tracing::info!(url = listener.url, "serving members");
+            member.peers.spawn(serve_url(listener, peer_tls.clone(), peer_routes.clone(), member.stopped.clone()));
+        }
         for listener in secure_metrics_listeners {
             let pages = metrics::secure_pages(member.node.clone());
             member.serving.spawn(serve_url(listener, client_tls.clone(), pages, member.stopped.clone()));
@@ -253,19 +253,12 @@ impl Member {
         metrics::beside(services, self.node.clone())
     }
 
-    fn failure(&self, reason: &FatalError) -> Failure {
-        if reason.is_repaired_by_restart() {
-            restart::request();
-        }
-        if self.node.is_excluded() { permanent(reason) } else { failed(reason) }
-    }
-
     async fn until(mut self, stop: CancellationToken) -> Result<(), Failure> {
         let outcome = tokio::select! {
             () = stop.cancelled() => Ok(()),
-            reason = self.node.failure() => Err(self.failure(&reason)),
+            reason = self.node.failure() => Err(failure(&reason)),
             Some(ended) = self.clients.join_next() => ended.map_err(failed).and_then(|ended| ended),
-            Some(ended) = self.peers.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
+            Some(ended) = self.peers.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
         };
 
@@ -288,7 +281,7 @@ impl Member {
 
         // A slow follower may still forward writes. If its connection broke, it could not send them to the new leader.
         self.stopped.cancel();
-        if timeout(PEER_DRAIN_MAX, self.peers.serving.join_all()).await.is_err() {
+        if timeout(PEER_DRAIN_MAX, self.peers.join_all()).await.is_err() {
             tracing::debug!("closing the connections of members that don't respond");
         }
 
@@ -297,33 +290,27 @@ impl Member {
     }
 }
 
-/// Starts the member. While its repair needs other members that do not respond, it tries again until `stop` is cancelled.
-async fn start_node(
+/// Starts the member. While it waits for other members or for its directory, it serves no port, and tries again. Returns
+/// `None` if `stop` is cancelled meanwhile.
+pub(crate) async fn start_node(
     options: &Options,
     transport: &dyn Transport,
-    peers: &mut PeerUrls,
     stop: &CancellationToken,
-) -> Result<Option<Node>, Failure> {
-    let is_joining = options.existing && !options.directory.join(MEMBER_FILE).exists();
-    if is_joining && stop.run_until_cancelled(resolve_members(options)).await.is_none() {
-        return Ok(None);
+) -> Option<Result<Node, StartError>> {
+    if options.existing && !options.directory.join(MEMBER_FILE).exists() {
+        stop.run_until_cancelled(resolve_members(options)).await?;
     }
 
     let mut pause = START_PAUSE_MIN;
     loop {
         match Node::start(options.clone(), transport).await {
-            Err(error) if error.awaits_other_members() => {
-                tracing::warn!(%error, "can't start yet; trying again");
-                peers.serve_waiting(&error);
-            }
-            started => return started.map(Some).map_err(start_failure),
+            Err(StartError::Waiting(advice)) => tracing::warn!("can't start yet: {advice}"),
+            started => return Some(started),
         }
 
         // systemd would otherwise give up, and so would a script that starts one member after the other.
         systemd::ready();
-        if stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_none() {
-            return Ok(None);
-        }
+        stop.run_until_cancelled(tokio::time::sleep(pause)).await?;
         pause = START_PAUSE_MAX.min(2 * pause);
     }
 }
@@ -393,6 +380,13 @@ async fn bind(url: &str, all: &[String], tls: Option<&ServerTls>, flags: &str) -
         return Err(Failure::Other(format!("{url} requires a TLS certificate\nhelp: set {flags}")));
     }
     Ok(listener)
+}
+
+fn failure(reason: &FatalError) -> Failure {
+    if reason.is_repaired_by_restart() {
+        restart::request();
+    }
+    if reason.is_permanent() { permanent(reason) } else { failed(reason) }
 }
 
 fn start_failure(error: StartError) -> Failure {

@@ -41,8 +41,4 @@ pub struct Counters {
     pub snapshots_damaged: AtomicU64,
     /// Damaged state databases that were set aside.
     pub disks_set_aside: AtomicU64,
-    /// State databases that a start has not found, or could not read.
-    pub disks_missing: AtomicU64,
-    /// Starts that have found state databases, but no usable one. A crash can cause that without any damage.
-    pub disks_unusable: AtomicU64,
 }

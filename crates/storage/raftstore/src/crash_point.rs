@@ -18,7 +18,7 @@ pub enum CrashPoint {
     SnapshotPartReceived,
     /// Another member's snapshot is complete and verified under its temporary name.
     SnapshotReceived,
-    /// The leader's snapshot has its final name. The state is still the old one.
+    /// The log begins after the leader's snapshot, which still has its temporary name. The state is the old one.
     SnapshotInstallBegun,
     /// The state database is replaced by the leader's snapshot. Consensus has not been informed.
     SnapshotInstallWritten,

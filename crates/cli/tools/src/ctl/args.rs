@@ -173,15 +173,17 @@ Example:
 
 Stop all API servers first. Nothing is deleted before everything is copied, and an interrupted move can be repeated.")]
     MoveResources(MoveResourcesArgs),
-    /// Verify all files of a stopped member, and show whether it can start; read-only
+    /// Verify all files of a stopped member, and show whether its directory is whole; read-only
     #[command(after_help = "Example:\n  pintle ctl check /var/lib/pintle")]
     Check(CheckArgs),
-    /// Let a member go on without the log entries that it has reported as lost
+    /// Save what is intact in the directories of stopped members, after a majority has lost data
     #[command(after_help = "\
-Example:
+Examples:
   pintle ctl accept-loss /var/lib/pintle
+  pintle ctl accept-loss /mnt/a /mnt/b /mnt/c --save newest.db
 
-Acknowledged writes may be lost. Use it only when the member names this command, and no other member or backup has them.")]
+The first form restores a cluster's only member in its place, and keeps the old files. The second changes no directory.
+Acknowledged writes may be lost. Use it only if no majority of the members can return.")]
     AcceptLoss(AcceptLossArgs),
     /// Print the version of etcdctl that these commands are compatible with
     Version,
@@ -423,12 +425,15 @@ pub(super) struct CheckArgs {
 /// Flags of `accept-loss`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct AcceptLossArgs {
-    /// Let a stopped member use its newest snapshot and state database, although they don't fit its other files
-    #[arg(long)]
-    pub(super) newest_files: bool,
-    /// Path to the data directory of the member, which may be running
-    #[arg(value_name = "DIR")]
-    pub(super) directory: PathBuf,
+    /// Paths to the data directories of stopped members
+    #[arg(value_name = "DIR", required = true)]
+    pub(super) directories: Vec<PathBuf>,
+    /// Save the newest directory as a backup in this new file, from which all members are then restored
+    #[arg(long, value_name = "FILE")]
+    pub(super) save: Option<PathBuf>,
+    /// Directory for temporary copies of the state, which can't be opened read-only; needs space for two
+    #[arg(long, value_name = "DIR")]
+    pub(super) scratch: Option<PathBuf>,
 }
 
 /// Flags of `certs`.

@@ -6,15 +6,26 @@ use super::print::{Fields, Format, Table, json, outln};
 use super::progress;
 use super::scratch_dir::ScratchDir;
 use pintle_command::failure::{Failure, failed};
-use pintle_raftstore::backup::{self, BackupError, CheckReport, CheckedFile, ExpectedStart, FileCondition};
+use pintle_raftstore::backup::{self, BackupError, CheckReport, CheckedFile, FileCondition, Summary};
+use pintle_raftstore::log::EntryId;
 use pintle_raftstore::node::DataDirError;
 use serde::Serialize;
+use std::path::Path;
 
 #[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
 struct Findings<'a> {
     files: Vec<Finding<'a>>,
-    start: &'a str,
     good: bool,
+    whole: bool,
+    /// Why the directory is not whole.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    flaw: Option<&'a str>,
+    /// These four describe the last intact entry.
+    raft_term: u64,
+    raft_index: u64,
+    revision: u64,
+    total_key: usize,
 }
 
 #[derive(Debug, Serialize)]
@@ -24,66 +35,85 @@ struct Finding<'a> {
     what: &'a str,
 }
 
-/// Verifies a data directory, and prints the results. Fails if a file is damaged or the member can't start.
+/// Verifies a data directory, and prints the results. Fails if a file is damaged or the directory is not whole.
 pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
-    let scratch = ScratchDir::make(&args.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
     let directory = args.directory.clone();
-    let copies = scratch.path().to_owned();
+    let check = move |scratch: &Path| backup::check(&directory, scratch, &mut progress::of_stages());
+    let report = in_scratch(args.scratch.as_deref(), check)?;
 
-    let check = move || backup::check(&directory, &copies, &mut progress::of_stages());
-    let report = interrupt::run(|| scratch.remove(), check)?.map_err(|error| match error {
+    print(&report, format);
+    if report.summary.flaw.is_some() {
+        Err(failed("the directory is not whole; its member needs a majority of the others, or `pintle ctl accept-loss`"))
+    } else if !report.is_good() {
+        Err(failed("some files are damaged; the member repairs them from its other files"))
+    } else {
+        Ok(())
+    }
+}
+
+/// Runs blocking work on the directories of stopped members. It gets a temporary directory in `parent`.
+pub(super) fn in_scratch<T: Send + 'static>(
+    parent: Option<&Path>,
+    work: impl FnOnce(&Path) -> Result<T, BackupError> + Send + 'static,
+) -> Result<T, Failure> {
+    let scratch = ScratchDir::make(parent.unwrap_or(&std::env::temp_dir()))?;
+    let path = scratch.path().to_owned();
+
+    interrupt::run(|| scratch.remove(), move || work(&path))?.map_err(|error| match error {
         BackupError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, "stop that process first"),
         BackupError::Io { ref path, .. } if path.starts_with(scratch.path()) => {
             Failure::with_help(error, "choose a directory with more free space with --scratch")
         }
         error => failed(error),
-    })?;
+    })
+}
 
-    print(&report, format);
-    match (&report.expected_start, report.is_good()) {
-        (_, true) => Ok(()),
-        (ExpectedStart::Starts(_), false) => {
-            Err(failed("some files are damaged; the member starts without them"))
-        }
-        (ExpectedStart::NeedsOthers(_), false) => Err(failed(
-            "some files are damaged; the member repairs itself if other members have its data, and otherwise asks you",
-        )),
-        (ExpectedStart::Fails(_), false) => {
-            Err(failed("some files are damaged; the member can't start without intervention"))
-        }
-    }
+pub(super) fn describe_entry(entry: Option<EntryId>) -> String {
+    entry.map_or_else(|| "none".to_owned(), |EntryId { term, index }| format!("term {term}, index {index}"))
 }
 
 fn print(report: &CheckReport, format: Format) {
-    let start = match &report.expected_start {
-        ExpectedStart::Starts(how) => format!("starts: {how}"),
-        ExpectedStart::NeedsOthers(why) => format!("starts only with help: {why}"),
-        ExpectedStart::Fails(why) => format!("does not start: {why}"),
-    };
+    let Summary { flaw, last, revision, keys, .. } = &report.summary;
+    let (raft_term, raft_index) = last.map_or((0, 0), |last| (last.term, last.index));
+    let verdict = format!(
+        "{}\nlast intact entry: {} (revision {revision}, {keys} keys)",
+        flaw.as_ref().map_or_else(|| "whole".to_owned(), |flaw| format!("not whole: {flaw}")),
+        describe_entry(*last),
+    );
     let files: Vec<Finding<'_>> = report.files.iter().map(finding).collect();
 
     match format {
-        Format::Json => json(&Findings { files, start: &start, good: report.is_good() }),
+        Format::Json => json(&Findings {
+            files,
+            good: report.is_good(),
+            whole: flaw.is_none(),
+            flaw: flaw.as_deref(),
+            raft_term,
+            raft_index,
+            revision: *revision,
+            total_key: *keys,
+        }),
         Format::Table => {
             let mut table = Table::new(&["file", "condition", "what"]);
             for Finding { file, condition, what } in &files {
                 table.row(vec![(*file).to_owned(), (*condition).to_owned(), (*what).to_owned()]);
             }
             table.print(format);
-            outln!("{start}");
+            outln!("{verdict}");
         }
         Format::Fields => {
             let add = |fields: Fields, Finding { file, condition, what }: &Finding<'_>| {
                 fields.text("File", file).text("Condition", condition).text("What", what).end()
             };
             let fields = files.iter().fold(Fields::default(), add);
-            fields.text("Start", &start).value("Good", report.is_good()).print();
+            let fields = fields.value("Good", report.is_good()).value("Whole", flaw.is_none());
+            fields.value("RaftTerm", raft_term).value("RaftIndex", raft_index).print();
         }
         Format::Simple => {
             for Finding { file, condition, what } in &files {
                 outln!("{condition:10} {file}: {what}");
             }
-            outln!("{start}");
+            outln!("{verdict}");
         }
     }
 }

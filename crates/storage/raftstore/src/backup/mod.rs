@@ -8,27 +8,34 @@
 //! builder   keys in any order > backup
 //! restore   backup > data directory of one member of a new cluster
 //! export    backup > snapshot for `etcdutl snapshot restore`, to migrate back to etcd
-//! check     data directory of a stopped member > damaged files, and what a start would do
+//! check     data directory of a stopped member > damaged files, and whether it is whole
+//! remains   data directory of a stopped member > backup of what is intact
+//! accept_loss   the same, restored in its place
 //! ```
 //!
 //! These operations work only on files that no running member uses.
 
+mod accept_loss;
 mod backup_file;
 mod builder;
 mod check;
 mod read_only;
+mod remains;
 mod restore;
+mod stopped_dir;
 
-use crate::node::DataDirError;
+use crate::node::{DataDirError, StartError};
 use crate::snapshots::SnapshotError;
 use crate::{etcd_snapshot, log};
+pub use accept_loss::{Accepted, accept_loss};
 use aws_lc_rs::digest::{Context, SHA256};
 use backup_file::BackupFile;
 pub use backup_file::{BackupKeys, Status, status};
 pub use builder::BackupBuilder;
 pub(crate) use builder::initial_metadata;
-pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
+pub use check::{CheckReport, CheckedFile, FileCondition, check};
 use pintle_wire::pintle::tenants::AuthState;
+pub use remains::{Remains, Summary};
 use restore::select_records;
 pub use restore::{RestoreOptions, Restored, restore, restore_at};
 use std::fs::File;
@@ -129,6 +136,22 @@ pub enum BackupError {
     /// The directory is not a data directory.
     #[error("{} is not a data directory: it has no member.json", .0.display())]
     NotADataDir(PathBuf),
+    /// The files of a stopped member can't be read.
+    #[error(transparent)]
+    Unreadable(#[from] StartError),
+    /// Nothing of a directory can be saved.
+    #[error("{} has no intact keys; nothing was changed\nhelp: mount its volumes, or restore a backup", .0.display())]
+    NoKeys(PathBuf),
+    /// The directory needs no repair.
+    #[error("{} is whole; nothing was changed\nhelp: start its member", .0.display())]
+    Whole(PathBuf),
+    /// Other directories may have newer data.
+    #[error(
+        "{} belongs to a cluster of several members; nothing was changed\nhelp: start the others, so that this member \
+         rejoins. If no majority can return, stop all members, and run this command with --save FILE",
+        .0.display()
+    )]
+    HasPeers(PathBuf),
     /// The log can't be written.
     #[error("can't write the new log: {0}")]
     Log(#[from] log::LogError),

@@ -1,10 +1,9 @@
-//! Read-only files. The removals that opening a snapshot directory would make are recorded instead.
+//! Read-only files. Renaming or removing one succeeds without an effect, so that a store can be opened on them.
 
 use crate::files::{File, Files, removal};
-use parking_lot::Mutex;
 use std::fs;
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +12,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub(super) struct ReadOnlyFiles {
     directory: PathBuf,
-    skipped_changes: Mutex<Vec<String>>,
 }
 
 /// A read-only file, or the beginning of one.
@@ -28,16 +26,7 @@ pub(super) struct ReadOnlyFile {
 impl ReadOnlyFiles {
     /// Opens the directory at `path`. A missing one is treated as empty.
     pub(super) fn new(path: &Path) -> ReadOnlyFiles {
-        ReadOnlyFiles { directory: path.to_owned(), skipped_changes: Mutex::default() }
-    }
-
-    /// Describes the changes that were not made.
-    pub(super) fn skipped_changes(&self) -> Vec<String> {
-        self.skipped_changes.lock().clone()
-    }
-
-    fn note(&self, change: String) {
-        self.skipped_changes.lock().push(change);
+        ReadOnlyFiles { directory: path.to_owned() }
     }
 }
 
@@ -80,11 +69,10 @@ impl Files for ReadOnlyFiles {
     }
 
     fn rename(&self, _: &str, _: &str) -> io::Result<()> {
-        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+        Ok(())
     }
 
-    fn remove(&self, name: &str) -> io::Result<()> {
-        self.note(format!("{name} is incomplete; a start removes it"));
+    fn remove(&self, _: &str) -> io::Result<()> {
         Ok(())
     }
 
@@ -94,6 +82,10 @@ impl Files for ReadOnlyFiles {
 }
 
 impl File for ReadOnlyFile {
+    fn is_deleted(&self) -> io::Result<bool> {
+        Ok(self.file.metadata()?.nlink() == 0)
+    }
+
     fn size(&self) -> io::Result<u64> {
         Ok(self.size)
     }

@@ -13,8 +13,7 @@ use crate::log::{self, Log, LogError};
 use crate::node::etcd_guard::GUARD_DIRECTORY;
 use crate::node::local_data_dir::LocalDataDir;
 use crate::node::member_file::{MEMBER_COPY, MEMBER_FILE, MEMBER_UNFINISHED, MemberFile};
-use crate::node::recovery::State;
-use crate::node::recovery::stamps::Stamps;
+use crate::node::recovery::{CONSENT_FILE, State};
 use crate::node::restore_guard::{self, PARTS, UNFINISHED};
 use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
@@ -26,7 +25,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::sync_channel;
 
@@ -168,7 +166,7 @@ impl NewMember {
     /// with an empty state.
     fn write(self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<Restored, BackupError> {
         self.write_log(data_dir)?;
-        let member_file = Arc::new(MemberFile::open(data_dir)?);
+        let member_file = MemberFile::open(data_dir)?;
         member_file.write_identity(&self.restored.identity, State::Member)?;
         data_dir.guard_against_etcd();
 
@@ -177,10 +175,7 @@ impl NewMember {
             member_file.record_compression()?;
         }
 
-        let stamps = Stamps::new(data_dir, member_file);
-        stamps.remove_unused()?;
         self.write_snapshot(data_dir, progress)?;
-        stamps.update();
         Ok(self.restored)
     }
 
@@ -399,7 +394,7 @@ impl NewDataDir {
 fn is_empty(path: &Path) -> io::Result<bool> {
     for name in restore_guard::names(path)? {
         let has_data = match name.as_str() {
-            "lock" | UNFINISHED => false,
+            "lock" | CONSENT_FILE | UNFINISHED => false,
             part if PARTS.contains(&part) => !restore_guard::names(&path.join(part))?.is_empty(),
             _ => true,
         };

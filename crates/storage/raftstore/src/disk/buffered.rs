@@ -169,6 +169,10 @@ impl Disk for BufferedDisk {
         self.disk().map_or(Ok(()), |disk| disk.verify(key))
     }
 
+    fn has_deleted_files(&self) -> io::Result<bool> {
+        self.disk().map_or(Ok(false), Disk::has_deleted_files)
+    }
+
     fn write(&self, batch: Batch) -> Result<(), DiskError> {
         self.write_or_keep(batch)
     }

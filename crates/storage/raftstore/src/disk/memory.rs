@@ -227,9 +227,10 @@ impl Disk for MemoryDisk {
 }
 
 impl Volume for MemoryVolume {
-    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+    fn open(&self, skipped: usize) -> Result<Option<Arc<dyn Disk>>, DiskError> {
         self.check("can't be opened")?;
-        self.newest().map(|disk| self.assemble(disk)).transpose()
+        let disk = self.0.lock().disks.iter().nth_back(skipped).cloned();
+        disk.map(|disk| self.assemble(disk)).transpose()
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {

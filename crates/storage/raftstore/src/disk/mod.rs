@@ -24,6 +24,7 @@ pub use sled::SledVolume;
 pub(crate) use sled::database_number;
 
 use std::fmt::Debug;
+use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -145,6 +146,14 @@ pub trait Disk: Debug + Send + Sync {
     /// [`DiskError`].
     fn size(&self) -> Result<u64, DiskError>;
 
+    /// Whether somebody has deleted one of its open files.
+    ///
+    /// # Errors
+    /// An I/O error.
+    fn has_deleted_files(&self) -> io::Result<bool> {
+        Ok(false)
+    }
+
     /// Whether the content is only in memory and lost when the process ends.
     fn is_temporary(&self) -> bool {
         false
@@ -153,20 +162,17 @@ pub trait Disk: Debug + Send + Sync {
 
 /// A set of disks, of which the newest is in use.
 pub trait Volume: Debug + Send + Sync {
-    /// Opens the newest disk; `None` when there is none.
+    /// Opens the newest disk but `skipped` ones; `None` when there is none.
     ///
     /// # Errors
     /// [`DiskError`] when it can't be opened.
-    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError>;
+    fn open(&self, skipped: usize) -> Result<Option<Arc<dyn Disk>>, DiskError>;
 
     /// Creates an empty disk, which becomes the newest. The others remain until [`Volume::retire`].
     ///
     /// # Errors
     /// [`DiskError`].
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError>;
-
-    /// Makes all further disks newer than the one with this number, which may be on a volume that is not mounted.
-    fn continue_after(&self, _number: u64) {}
 
     /// Removes the newest disk, which was never completed. The one before it becomes the newest.
     ///

@@ -48,7 +48,7 @@ impl Auth for Service {
         request: Request<pb::AuthenticateRequest>,
     ) -> Reply<pb::AuthenticateResponse> {
         // A frozen member serves nothing but backups, and those need a login.
-        if !self.node.awaits_repair() {
+        if !self.node.is_frozen() {
             self.check_stream_admission(wants_leader(request.metadata()))?;
         }
         // The request may carry the expired token that it replaces, so only its certificate is read.

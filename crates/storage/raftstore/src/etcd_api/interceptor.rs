@@ -131,21 +131,28 @@ impl Service {
 
     /// Like [`check_admission`](Self::check_admission), for a stream that clients resume, and for the login before it.
     pub(super) fn check_stream_admission(&self, wants_leader: bool) -> Result<(), Status> {
-        self.check_admission(wants_leader).map_err(|status| self.resumable_while_starting(status))
+        self.check_admission(wants_leader).map_err(|status| self.resumable(status))
     }
 
     /// etcd's Go client gives up a stream after `no leader`, and after the error of a learner. It never gets those from
-    /// an etcd that is starting, which does not serve yet. After another `Unavailable`, it tries the next member.
-    fn resumable_while_starting(&self, status: Status) -> Status {
-        if self.node.is_starting() { Status::unavailable("pintle: the member is starting") } else { status }
+    /// an etcd that is starting or has failed, which does not serve. After another `Unavailable`, it tries the next member.
+    fn resumable(&self, status: Status) -> Status {
+        if self.node.is_frozen() {
+            Status::unavailable("pintle: the member has left the cluster")
+        } else if self.node.is_starting() || !self.node.is_in_raft() {
+            Status::unavailable("pintle: the member is starting")
+        } else {
+            status
+        }
     }
 
     /// Rejects the request of a client that requires a leader, if this member can't use one.
     pub(super) fn check_leader(&self, wants_leader: bool) -> Result<(), Status> {
-        if wants_leader && !self.node.follows_leader() {
-            return Err(no_leader());
+        if !wants_leader || self.node.follows_leader() {
+            return Ok(());
         }
-        Ok(())
+        // A member outside Raft does not know whether there is a leader, and the client must ask another one.
+        Err(if self.node.is_in_raft() { no_leader() } else { NodeError::NotServing.into() })
     }
 
     /// Waits until a stream has to end because the member stops or because there is no leader and the client requires
@@ -161,7 +168,7 @@ impl Service {
         tokio::select! {
             biased;
             () = self.node.stopping() => Status::unavailable("etcdserver: server stopped"),
-            () = leaderless => self.resumable_while_starting(no_leader()),
+            () = leaderless => self.resumable(no_leader()),
         }
     }
 }

@@ -211,7 +211,7 @@ mod tests {
             memory_limits: MemoryLimits::default(),
             compression: Compression::default(),
         };
-        let store = Store::open(options, |_| Ok::<_, OpenError>(None)).unwrap();
+        let store = Store::open(options).unwrap();
         for index in 0..PUTS {
             let key = (index % (PUTS / 2)).to_string().into();
             let put = PutRequest { key, value: vec![1; BLOB_BYTES].into(), ..PutRequest::default() };

@@ -276,6 +276,10 @@ impl Files for MemoryFiles {
 }
 
 impl File for MemoryFile {
+    fn is_deleted(&self) -> io::Result<bool> {
+        Ok(!self.disk.0.lock().files.values().any(|content| Arc::ptr_eq(content, &self.content)))
+    }
+
     fn size(&self) -> io::Result<u64> {
         Ok(self.content.lock().now.len() as u64)
     }
@@ -296,8 +300,9 @@ impl File for MemoryFile {
         let mut content = self.content.lock();
         let at = usize::try_from(offset).map_err(|_| io::ErrorKind::FileTooLarge)?;
 
-        // A failed write may have written some of the bytes.
-        let bytes = if outcome.is_err() { &bytes[..bytes.len() / 2] } else { bytes };
+        // A failed write may have written some of its sectors.
+        let half = ((at + bytes.len() / 2) / SECTOR * SECTOR).saturating_sub(at);
+        let bytes = if outcome.is_err() { &bytes[..half] } else { bytes };
         if content.now.len() < at + bytes.len() {
             resize(&mut content.now, at + bytes.len());
         }

@@ -70,6 +70,12 @@ pub trait File: Debug + Send + Sync {
         None
     }
 
+    /// Whether the file has no links left, so that closing it destroys its content.
+    ///
+    /// # Errors
+    /// An I/O error.
+    fn is_deleted(&self) -> io::Result<bool>;
+
     /// Size in bytes.
     ///
     /// # Errors
@@ -146,6 +152,11 @@ pub(crate) fn with_retries<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Re
     read()
 }
 
+/// Whether one of these open files has no links left.
+pub(crate) fn any_is_deleted(files: &[Arc<dyn File>]) -> io::Result<bool> {
+    files.iter().try_fold(false, |is_deleted, file| Ok(is_deleted || file.is_deleted()?))
+}
+
 /// Removes a file that is no longer needed. It does not matter if it was lost before.
 pub(crate) fn remove_if_exists(files: &dyn Files, name: &str) -> io::Result<()> {
     match files.remove(name) {
@@ -154,8 +165,8 @@ pub(crate) fn remove_if_exists(files: &dyn Files, name: &str) -> io::Result<()> 
     }
 }
 
-/// Reads a whole file from the disk. The inner error says that it is missing or unreadable, which is damage. The outer
-/// one says nothing about the file.
+/// Reads a whole file from the disk. The inner error says that the file is missing, or that the disk can't read it. The
+/// outer one says nothing about the file.
 pub(crate) fn read_small_file(files: &dyn Files, name: &str) -> io::Result<io::Result<Vec<u8>>> {
     read_whole(files, name, |file, bytes| file.read_uncached_at(bytes, 0))
 }
@@ -178,9 +189,9 @@ fn read_whole(
     }
 }
 
-/// Reads a whole file, from the page cache if it is there. Returns `None` if the file is missing or unreadable.
-pub(crate) fn peek_small_file(files: &dyn Files, name: &str) -> io::Result<Option<Vec<u8>>> {
-    Ok(read_whole(files, name, |file, bytes| file.read_at(bytes, 0))?.ok())
+/// Reads a whole file, from the page cache if it is there. The errors are those of [`read_small_file`].
+pub(crate) fn peek_small_file(files: &dyn Files, name: &str) -> io::Result<io::Result<Vec<u8>>> {
+    read_whole(files, name, |file, bytes| file.read_at(bytes, 0))
 }
 
 /// A directory of a real file system.
@@ -265,6 +276,10 @@ impl Files for SystemFiles {
 impl File for SystemFile {
     fn inode(&self) -> Option<Inode> {
         self.0.metadata().ok().map(|metadata| Inode { device: metadata.dev(), number: metadata.ino() })
+    }
+
+    fn is_deleted(&self) -> io::Result<bool> {
+        Ok(self.0.metadata()?.nlink() == 0)
     }
 
     fn size(&self) -> io::Result<u64> {

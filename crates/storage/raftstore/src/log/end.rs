@@ -1,59 +1,21 @@
-//! Decides what has happened at the end of a log, from its last intact record, its end marker and its witness.
+//! Decides whether a log ends where its last completed sync has left it.
 //!
-//! | the marker says that the records end | the last record | verdict |
-//! |---|---|---|
-//! | where they do | | intact: what follows was never synced |
-//! | one record later | lacks whole sectors | uncertain: an interrupted write, or a lost one |
-//! | one record later | has all its sectors | damaged: no power loss changes a bit |
-//! | more than one record later | | damaged |
-//! | nothing, because it is lost | is intact, or lacks whole sectors | uncertain |
-//! | nothing, because it is lost | has all its sectors, or is cut off | damaged |
+//! Each record is synced before the next one is written, so a crash can interrupt only the last one. A start cuts that
+//! record off if it lacks whole sectors, and neither the end marker nor the witness says that it was synced. Any other
+//! bad record is damage.
 //!
-//! A log that ends before its witness says is damaged, with one exception: an uncertain last record stays uncertain,
-//! because a drive with a volatile cache can store the witness before that record.
+//! After a power loss, nothing says whether the last record was synced. So a disk that zeroes a sector of that one record
+//! can lose it unnoticed.
 
+use super::Damage;
 use super::format::FRAME;
 use super::index::SegmentFile;
 use super::inspect::FoundLog;
 use super::marker::{self, Marker};
-use super::witness::Witness;
 use bytes::{Buf, Bytes};
 
 /// Unit of writes: after a power loss, each sector of a record has its new content or still its zeros.
 const SECTOR: usize = 512;
-
-/// What is known about the last writes to a log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct End {
-    /// Whether the last records are there.
-    pub condition: EndCondition,
-    /// No entry after this index was acknowledged. `None` if there is no such bound.
-    pub written: Option<u64>,
-    /// The entries up to this index are known to have been durable.
-    pub synced: u64,
-}
-
-/// Whether the last records of a log are there.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum EndCondition {
-    /// No record that was synced is missing at the end.
-    #[default]
-    Intact,
-    /// Records may be missing. A power loss can look the same, so they may never have been acknowledged.
-    Uncertain,
-    /// Records are missing that no power loss can have destroyed.
-    Damaged,
-}
-
-impl End {
-    /// Records are missing, and nobody knows how many.
-    pub(super) const UNKNOWN_DAMAGE: End = End { condition: EndCondition::Damaged, written: None, synced: 0 };
-
-    /// Whether no record that was synced is missing at the end.
-    pub fn is_intact(self) -> bool {
-        self.condition == EndCondition::Intact
-    }
-}
 
 /// The end of a segment.
 #[derive(Debug)]
@@ -64,15 +26,17 @@ pub(super) struct Tail {
     pub(super) end: u64,
     /// The highest index of an entry in the segment, or 0.
     pub(super) last_entry: u64,
+    /// Whether the segment has an intact record after its header.
+    pub(super) has_batches: bool,
     pub(super) is_sealed: bool,
     pub(super) marker: Option<Marker>,
     /// The bytes of the last intact record.
     pub(super) last_record: Bytes,
     /// Number of bytes after `end` that are not the zeros of unused space.
     pub(super) invalid_bytes: usize,
-    /// Whether a sector of the record at `end` has only zeros. The marker knows its length best.
+    /// Whether a sector of the record at `end` has only zeros. That also holds if there is no such record.
     lacks_sector: bool,
-    /// Whether the file ends within the record at `end`, or leaves no space for its seal.
+    /// Whether the file ends within the record at `end`.
     is_cut: bool,
 }
 
@@ -83,6 +47,7 @@ impl Tail {
             size,
             end: 0,
             last_entry: 0,
+            has_batches: false,
             is_sealed: false,
             marker: None,
             last_record: Bytes::new(),
@@ -100,7 +65,7 @@ impl Tail {
             return;
         }
 
-        // An earlier release may have filled the place of the marker with records.
+        // Releases before 0.3.0 have filled the place of the marker with records.
         let marker_offset = marker::offset(self.size) as usize;
         let records_end = if end <= marker_offset { marker_offset } else { bytes.len() };
         self.invalid_bytes = written_len(&bytes[end..records_end]);
@@ -109,116 +74,78 @@ impl Tail {
         let framed_end = length.map_or(usize::MAX, |length| end + FRAME + length as usize);
         self.is_cut = framed_end > bytes.len();
 
-        let announced_end = self.marker.map_or(framed_end, |marker| marker.written.offset as usize);
-        let announced = bytes.get(end..announced_end).unwrap_or_default();
-        let (first, others) = announced.split_at(announced.len().min(SECTOR - end % SECTOR));
+        // The length in the frame may be the damaged part, and then reach into unused space.
+        let announced_end = self.marker.map(|marker| marker.written.offset as usize);
+        let record_end = announced_end.filter(|announced| *announced > end).unwrap_or(framed_end);
+        let record = bytes.get(end..record_end).unwrap_or_default();
+        let (first, others) = record.split_at(record.len().min(SECTOR - end % SECTOR));
         let mut sectors = std::iter::once(first).chain(others.chunks(SECTOR));
         self.lacks_sector = sectors.any(|sector| sector.iter().all(|byte| *byte == 0));
     }
+
+    /// The index at which the log ends after the last intact record, if the marker says so.
+    pub(super) fn marked_last(&self) -> Option<u64> {
+        let Marker { synced, written } = self.marker?;
+        [synced, written].into_iter().find(|marked| marked.offset == self.end).map(|marked| marked.last)
+    }
+
+    fn position(&self) -> (u64, u64) {
+        (self.segment.number, self.end)
+    }
+
+    fn damage(&self, reason: &'static str) -> Damage {
+        Damage { segment: self.segment.number, offset: self.end, reason }
+    }
 }
 
-/// Judges the end of a log whose segments were read. Damage is also noted in `found`.
-pub(super) fn judge(found: &mut FoundLog) -> End {
-    let position = found.newest.as_ref().map_or((0, 0), |tail| (tail.segment.number, tail.end));
-    let (mut end, mut reason) = judge_newest_segment(found);
-
-    if let Some(witness) = &found.witness {
-        if witness.is_closed && witness.position() >= position {
-            end = End {
-                condition: EndCondition::Intact,
-                written: Some(witness.end.last),
-                synced: witness.end.last,
-            };
-            reason = None;
+impl FoundLog {
+    /// The damage at the end of the log, once all segments were read.
+    pub(super) fn damage_at_end(&self) -> Option<Damage> {
+        let witnessed = self.witness.as_ref().map(|witness| witness.position()).unwrap_or_default();
+        if witnessed.0 > self.newest.as_ref().map_or(0, |tail| tail.segment.number) {
+            return Some(Damage { segment: witnessed.0, offset: 0, reason: "the newest segment is missing" });
         }
 
-        if witness.position() > position {
-            // Only a marker that is at least as new as the witness knows how far the log went.
-            let marker = found.newest.as_ref().and_then(|tail| tail.marker);
-            let is_marker_current =
-                marker.is_some_and(|marker| (position.0, marker.written.offset) >= witness.position());
-            if !witness.is_closed && !is_marker_current {
-                end.written = None;
-            }
-
-            let is_last_record = !witness.is_closed && (witness.segment, witness.last_record) == position;
-            if !(is_last_record && end.condition == EndCondition::Uncertain) {
-                end.synced = end.synced.max(witness.end.last);
-                reason = Some("records that were synced are missing");
-            }
+        let tail = self.newest.as_ref()?;
+        if self.is_newer_than_witness(tail) {
+            return Some(tail.damage("it is newer than log.end, as after a copy was put over the directory"));
+        }
+        if witnessed > tail.position() || tail.marker.is_some_and(|marker| marker.synced.offset > tail.end) {
+            return Some(tail.damage("records that were synced are missing"));
         }
 
-        if witness.segment > position.0 {
-            found.note_damage(witness.segment, 0, "the newest segment is missing");
-            return End { condition: EndCondition::Damaged, ..end };
+        if tail.is_sealed {
+            // Only the witness knows whether a crash came before the next segment, or that segment is lost.
+            self.has_lost_witness().then(|| tail.damage("a newer segment may be missing"))
+        } else if tail.is_cut {
+            Some(tail.damage("the segment is cut off"))
+        } else if !tail.lacks_sector {
+            Some(tail.damage("the checksum of the last record is wrong"))
+        } else {
+            None
         }
     }
 
-    let Some(reason) = reason else { return end };
-    found.note_damage(position.0, position.1, reason);
-    End { condition: EndCondition::Damaged, ..end }
-}
-
-/// Judges the end without the witness. Also returns what is damaged, if anything is.
-fn judge_newest_segment(found: &FoundLog) -> (End, Option<&'static str>) {
-    let last = found.run().index.read().last();
-    let intact = End { condition: EndCondition::Intact, written: last, synced: last.unwrap_or_default() };
-    let uncertain = End { condition: EndCondition::Uncertain, written: None, ..intact };
-
-    let newest_number = found.numbers.last().copied().unwrap_or_default();
-    let tail = found.newest.as_ref();
-    if tail.is_none_or(|tail| tail.segment.number < newest_number)
-        && found.damage.iter().any(|damage| damage.segment == newest_number)
-    {
-        // The newest segment can't be read at all.
-        return (End::UNKNOWN_DAMAGE, None);
-    }
-    let Some(tail) = tail else { return (intact, None) };
-
-    // Only the witness knows whether a crash came before the next segment, or that segment is lost.
-    if tail.is_sealed && found.has_lost_witness() {
-        return (uncertain, None);
-    }
-
-    let Some(Marker { synced, written }) = tail.marker else {
-        // This release reopens the witness before it writes. So an earlier one has written what follows a closed one.
-        let is_downgraded =
-            |witness: &Witness| witness.is_closed && witness.position() < (tail.segment.number, tail.end);
-        let has_markers =
-            found.witness.as_ref().map_or(found.has_lost_witness(), |witness| !is_downgraded(witness));
-        return match tail {
-            Tail { is_sealed: true, .. } => (intact, None),
-            Tail { is_cut: true, .. } => (uncertain, Some("the segment is cut off")),
-            Tail { lacks_sector: false, .. } if has_markers => {
-                (uncertain, Some("the checksum of the last record is wrong"))
-            }
-            Tail { invalid_bytes: 0, .. } if !has_markers => (intact, None),
-            Tail { .. } => (uncertain, None),
-        };
-    };
-
-    if written.offset == tail.end || (tail.is_sealed && written.offset < tail.end) {
-        let end = End { written: Some(written.last), synced: written.last, ..intact };
-        if found.damage.is_empty() && last.unwrap_or_default() < written.last {
-            return (end, Some("the entries of older segments are missing"));
+    /// An index after which the log has had no entry, whatever is damaged. `None` if no such index is known, or if the
+    /// witness is lost, which has the second copy of the vote.
+    pub(super) fn last_written(&self) -> Option<u64> {
+        let witness = self.witness.as_ref()?;
+        let found = self.newest.as_ref().map(Tail::position).unwrap_or_default();
+        if witness.is_closed && witness.position() >= found {
+            return Some(witness.end.last);
         }
-        return (end, None);
-    }
-    if written.offset < tail.end {
-        // The last record has reached the disk without its marker. No further one was begun before both had.
-        return (if tail.invalid_bytes == 0 { intact } else { uncertain }, None);
+
+        // The marker was synced together with each record, so it covers all that were acknowledged.
+        let tail = self.newest.as_ref().filter(|tail| !self.is_newer_than_witness(tail))?;
+        let Marker { synced, written } = tail.marker?;
+        let is_current = (tail.segment.number, written.offset) >= found.max(witness.position());
+        is_current.then_some(written.last.max(synced.last))
     }
 
-    let end = End { written: Some(written.last.max(synced.last)), synced: synced.last, ..uncertain };
-    if synced.offset > tail.end {
-        (end, Some("records that were synced are missing"))
-    } else if !tail.lacks_sector {
-        (end, Some("the checksum of the last record is wrong"))
-    } else if written.last == synced.last && found.witness.is_some() {
-        // The record had no entries. If it had a vote that was acknowledged, the witness has that, too.
-        (End { condition: EndCondition::Intact, ..end }, None)
-    } else {
-        (end, None)
+    /// A segment gets its first batch only after the witness has its number.
+    fn is_newer_than_witness(&self, tail: &Tail) -> bool {
+        let is_behind = self.witness.as_ref().is_some_and(|witness| witness.segment < tail.segment.number);
+        self.expects_witness() && is_behind && tail.has_batches
     }
 }
 
@@ -239,12 +166,14 @@ mod tests {
     use super::*;
     use crate::compression::Compression;
     use crate::files::{Files, MemoryFiles, SystemFiles};
-    use crate::log::{Entry, Log, Options, WitnessLocation, segment};
+    use crate::log::{Entry, Log, Options, WITNESS_FILE, WitnessLocation, segment};
     use std::sync::Arc;
 
+    const SEGMENT_BYTES: usize = 16384;
+
     fn read(segments: impl Files + 'static, witness: MemoryFiles) -> FoundLog {
-        let witness = WitnessLocation { directory: Arc::new(witness), is_expected: false };
-        let options = Options { segment_bytes: 8192, ..Options::default() };
+        let witness = WitnessLocation { directory: Arc::new(witness), is_expected: true };
+        let options = Options { segment_bytes: SEGMENT_BYTES as u64, ..Options::default() };
         FoundLog::read(Arc::new(segments), Some(witness), options).unwrap()
     }
 
@@ -256,18 +185,104 @@ mod tests {
         outcome.recv().unwrap()
     }
 
+    /// A log with two entries, before and after the write of a third one.
+    struct LastWrite {
+        before: Vec<u8>,
+        after: Vec<u8>,
+        witness_before: MemoryFiles,
+        witness_after: MemoryFiles,
+    }
+
+    impl LastWrite {
+        fn new() -> LastWrite {
+            let segments = MemoryFiles::new();
+            let witness = MemoryFiles::new();
+            let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
+            assert!(append(&mut log, 0, 700) && append(&mut log, 1, 700));
+            let before = segments.bytes(&segment::name(1));
+            let witness_before = witness.after_exit();
+
+            assert!(append(&mut log, 2, 1500));
+            let after = segments.bytes(&segment::name(1));
+            LastWrite { before, after, witness_before, witness_after: witness.after_exit() }
+        }
+
+        /// The offsets of the sectors that the write has changed. The last one has the marker.
+        fn sectors(&self) -> Vec<usize> {
+            let is_changed = |at: &usize| self.before[*at..*at + SECTOR] != self.after[*at..*at + SECTOR];
+            (0..SEGMENT_BYTES).step_by(SECTOR).filter(is_changed).collect()
+        }
+    }
+
+    fn read_segment(bytes: &[u8], witness: &MemoryFiles) -> FoundLog {
+        let segments = MemoryFiles::new();
+        segments.create(&segment::name(1), 0).unwrap().write_at(bytes, 0).unwrap();
+        read(segments, witness.after_exit())
+    }
+
+    #[test]
+    fn no_subset_of_the_sectors_of_an_interrupted_write_is_damage() {
+        let write = LastWrite::new();
+        let sectors = write.sectors();
+        assert_eq!(sectors.len(), 5);
+
+        for on_disk in 0..1 << sectors.len() {
+            let mut bytes = write.before.clone();
+            for (_, at) in sectors.iter().enumerate().filter(|(number, _)| (on_disk >> number) & 1 == 1) {
+                bytes[*at..*at + SECTOR].copy_from_slice(&write.after[*at..*at + SECTOR]);
+            }
+            assert_eq!(read_segment(&bytes, &write.witness_before).damage(), [], "sectors {on_disk:b}");
+        }
+    }
+
+    #[test]
+    fn a_changed_bit_in_the_last_record_is_damage_after_a_power_loss() {
+        let write = LastWrite::new();
+        let is_in_record = |at: &usize| write.before[*at] != write.after[*at];
+        for at in (0..SEGMENT_BYTES - SECTOR).filter(is_in_record).take(40) {
+            let mut bytes = write.after.clone();
+            bytes[at] ^= 0x10;
+            assert_eq!(read_segment(&bytes, &write.witness_before).damage().len(), 1, "at {at}");
+        }
+    }
+
+    #[test]
+    fn a_zeroed_sector_is_damage_if_the_witness_covers_its_record() {
+        let write = LastWrite::new();
+        let mut bytes = write.after.clone();
+        bytes[write.sectors()[1]..][..SECTOR].fill(0);
+
+        let found = read_segment(&bytes, &write.witness_after);
+        assert_eq!((found.damage().len(), found.last_written()), (1, Some(2)));
+    }
+
     #[test]
     fn records_that_are_zeroed_together_with_the_marker_are_damage_after_a_power_loss() {
         let segments = MemoryFiles::new();
         let witness = MemoryFiles::new();
         let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
-        assert!((0..6).all(|index| append(&mut log, index, 1100)));
+        assert!((0..13).all(|index| append(&mut log, index, 1100)));
 
         let segments = segments.after_power_loss(|| false);
-        segments.open(&segment::name(1)).unwrap().write_at(&[0; 4096], 4096).unwrap();
+        segments.open(&segment::name(1)).unwrap().write_at(&[0; 4096], 12288).unwrap();
 
-        let end = read(segments, witness.after_power_loss(|| false)).end();
-        assert_eq!((end.condition, end.synced), (EndCondition::Damaged, 5));
+        let found = read(segments, witness.after_power_loss(|| false));
+        assert_eq!((found.damage().len(), found.last_written()), (1, None));
+    }
+
+    #[test]
+    fn a_segment_that_is_newer_than_the_witness_is_damage() {
+        let segments = MemoryFiles::new();
+        let witness = MemoryFiles::new();
+        let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
+        assert!(append(&mut log, 0, 100));
+        let earlier = witness.bytes(WITNESS_FILE);
+        assert!(append(&mut log, 1, SEGMENT_BYTES));
+        drop(log);
+
+        witness.damage(WITNESS_FILE, |bytes| *bytes = earlier);
+        let found = read(segments, witness);
+        assert_eq!((found.damage().len(), found.last_written()), (1, None));
     }
 
     #[test]
@@ -280,9 +295,9 @@ mod tests {
         assert!(append(&mut log, 0, 100));
         directory.close().unwrap();
         assert!(append(&mut log, 1, 100));
-        assert!(!append(&mut log, 2, 8192), "it needs a new segment");
+        assert!(!append(&mut log, 2, SEGMENT_BYTES), "it needs a new segment");
         drop(log);
 
-        assert_eq!(read(MemoryFiles::new(), witness).end().written, Some(1));
+        assert_eq!(read(MemoryFiles::new(), witness).last_written(), Some(1));
     }
 }

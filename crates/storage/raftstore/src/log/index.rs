@@ -240,6 +240,11 @@ impl Index {
         }
     }
 
+    /// The segments that have durable entries.
+    pub(super) fn files(&self) -> Vec<Arc<dyn File>> {
+        self.segments.iter().map(|indexed| Arc::clone(&indexed.segment.file)).collect()
+    }
+
     /// Length of the payload of the entry at this log index.
     pub(super) fn length(&self, index: u64) -> Option<usize> {
         match self.position(index) {
@@ -270,7 +275,7 @@ impl Index {
     }
 
     /// Log index after the last durable entry.
-    fn durable_end(&self) -> u64 {
+    pub(super) fn durable_end(&self) -> u64 {
         self.first + self.positions.len() as u64
     }
 

@@ -9,7 +9,7 @@
 //! Each record is synced before the next one is written. So an invalid record is damage if an intact one follows it.
 //! The lost records may have removed entries, so the records after them begin a run of their own.
 
-use super::end::{self, End, Tail};
+use super::end::{self, Tail};
 use super::format::{self, FRAME, Operation, RecordKind};
 use super::index::{Index, SegmentFile};
 use super::marker::{self, Marker};
@@ -19,7 +19,7 @@ use super::witness::{WITNESS_FILE, Witness};
 use super::{Damage, LogReader, OpenError, Options, Purged};
 use crate::files::{File, Files, is_media_error, with_retries};
 use bytes::{Bytes, BytesMut};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 
@@ -55,7 +55,8 @@ pub struct FoundLog {
     pub(super) sealed: VecDeque<SealedSegment>,
     /// The newest segment, unless its creation was interrupted.
     pub(super) newest: Option<Tail>,
-    pub(super) end: End,
+    /// The lowest index of an intact entry in each segment.
+    first_entries: BTreeMap<u64, u64>,
 }
 
 impl FoundLog {
@@ -69,7 +70,9 @@ impl FoundLog {
         options: Options,
     ) -> Result<FoundLog, OpenError> {
         let witness = location.as_ref().map(|location| Witness::read(&*location.directory)).transpose();
-        let witness = witness.map_err(OpenError::io(WITNESS_FILE))?.flatten();
+        let witness = witness.map_err(OpenError::io(WITNESS_FILE))?;
+        let has_read_errors = witness.as_ref().is_some_and(|read| read.as_ref().is_err_and(is_media_error));
+        let witness = witness.and_then(Result::ok);
 
         let names = with_retries(|| files.list()).map_err(OpenError::io(DIRECTORY))?;
         let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment::number(name)).collect();
@@ -83,23 +86,23 @@ impl FoundLog {
             numbers,
             runs: vec![LogReader::new(Index::new(options.cached_bytes))],
             damage: Vec::new(),
-            has_read_errors: false,
+            has_read_errors,
             sealed: VecDeque::new(),
             newest: None,
-            end: End::default(),
+            first_entries: BTreeMap::new(),
         };
         found.read_segments()?;
         found.check_beginning();
-        found.end = end::judge(&mut found);
+        found.damage.extend(found.damage_at_end());
         Ok(found)
     }
 
-    /// What is damaged. A log with damage can't be opened, but it can be replaced by a part of it.
+    /// What is damaged. A log with damage opens only after its damaged segments were [dropped](Self::drop_damaged).
     pub fn damage(&self) -> &[Damage] {
         &self.damage
     }
 
-    /// Whether the disk has returned an error for some of the damage, which may then be temporary.
+    /// Whether the disk has returned an error for some file. The error may pass.
     pub fn has_read_errors(&self) -> bool {
         self.has_read_errors
     }
@@ -109,14 +112,25 @@ impl FoundLog {
         &self.runs
     }
 
-    /// Index of the last entry before any damage, which may be a purged one.
-    pub(crate) fn last_of_first_run(&self) -> Option<u64> {
-        self.runs.first()?.index.read().last()
+    /// An index after which the damaged segments, and those before them, have no entry that the log needs. `None` if no
+    /// such index is known.
+    pub fn damaged_through(&self) -> Option<u64> {
+        match self.first_entry_after_damage() {
+            Some(first) => Some(first.saturating_sub(1)),
+            None => self.last_written(),
+        }
     }
 
-    /// What is known about the last writes.
-    pub fn end(&self) -> End {
-        self.end
+    /// The number of the newest segment that has damage, or is missing.
+    pub(super) fn last_damaged_segment(&self) -> Option<u64> {
+        self.damage.iter().map(|damage| damage.segment).max()
+    }
+
+    /// The entry with which the log begins without the segments up to the last damaged one; `None` if it is empty then.
+    pub(super) fn first_entry_after_damage(&self) -> Option<u64> {
+        let later = self.first_entries.range(self.last_damaged_segment()? + 1..);
+        let first = later.map(|(_, first)| *first).min()?;
+        self.run().range().is_some_and(|(_, last)| last >= first).then_some(first)
     }
 
     /// Whether the last intact record is followed by bytes that are not a record.
@@ -137,7 +151,11 @@ impl FoundLog {
 
     /// Whether the witness is missing or damaged.
     pub fn has_lost_witness(&self) -> bool {
-        self.witness.is_none() && self.location.as_ref().is_some_and(|location| location.is_expected)
+        self.witness.is_none() && self.expects_witness()
+    }
+
+    pub(super) fn expects_witness(&self) -> bool {
+        self.location.as_ref().is_some_and(|location| location.is_expected)
     }
 
     /// Whether the member has closed the log, and has not crashed.
@@ -151,32 +169,19 @@ impl FoundLog {
         self.runs.iter().filter_map(|run| run.state().vote).chain(witnessed).collect()
     }
 
-    /// Whether the last vote that was acknowledged may be missing in [`votes`](Self::votes).
-    pub fn may_have_lost_vote(&self) -> bool {
-        if self.witness.is_some() {
-            return false;
-        }
-
-        // Each segment begins with the vote, so only the newest one matters.
-        let newest = self.numbers.last().copied().unwrap_or_default();
-        let is_newest_damaged = self.damage.iter().any(|damage| damage.segment >= newest);
-        is_newest_damaged || (self.has_lost_witness() && !self.end.is_intact())
-    }
-
-    /// Records that there must be a segment, although no witness says so.
+    /// Records that there must be a segment with a header, although no witness says so.
     pub fn expect_segments(&mut self) {
-        if self.is_empty() && self.damage.is_empty() {
-            self.note_damage(1, 0, "the segment is missing");
-            self.end = End::UNKNOWN_DAMAGE;
+        if self.newest.is_none() && self.damage.is_empty() {
+            self.note_damage(self.numbers.last().copied().unwrap_or(1), 0, "the segment is missing or empty");
         }
     }
 
-    pub(super) fn note_damage(&mut self, segment: u64, offset: u64, reason: &'static str) {
+    fn note_damage(&mut self, segment: u64, offset: u64, reason: &'static str) {
         self.damage.push(Damage { segment, offset, reason });
     }
 
     /// The newest run.
-    pub(super) fn run(&self) -> &LogReader {
+    pub(crate) fn run(&self) -> &LogReader {
         self.runs.last().expect("there is at least one run")
     }
 
@@ -264,10 +269,13 @@ impl FoundLog {
             for operation in operations {
                 if let Operation::Entry { index, .. } = operation {
                     tail.last_entry = tail.last_entry.max(index);
+                    let first = self.first_entries.entry(number).or_insert(index);
+                    *first = index.min(*first);
                 }
                 self.replay(segment, offset, operation);
             }
             last_record = offset;
+            tail.has_batches |= format::kind(&body) == Some(RecordKind::Batch);
             tail.end = offset + (FRAME + body.len()) as u64;
             tail.is_sealed = format::kind(&body) == Some(RecordKind::Seal);
         }
@@ -317,14 +325,19 @@ impl FoundLog {
 
     /// Checks that only purged entries are missing before the first one.
     fn check_beginning(&mut self) {
-        let Some((first, _)) = self.run().range() else { return };
-        let is_complete = match self.run().state().purged {
-            Some(purged) => first == purged.index + 1,
-            None => first <= 1,
+        let purged = self.run().state().purged.map(|purged| purged.index);
+        let is_complete = match (self.run().range(), purged) {
+            (Some((first, _)), Some(purged)) => first == purged + 1,
+            (Some((first, _)), None) => first <= 1,
+            (None, _) => {
+                let marked_last = self.newest.as_ref().and_then(Tail::marked_last);
+                marked_last.unwrap_or_default() <= purged.unwrap_or_default()
+            }
         };
 
         if !is_complete && self.damage.is_empty() {
-            self.note_damage(self.numbers[0], 0, "entries before its first one are missing");
+            let missing = self.numbers[0].saturating_sub(1);
+            self.note_damage(missing, 0, "the segment is missing, but its entries were not purged");
         }
     }
 }

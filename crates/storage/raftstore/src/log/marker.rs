@@ -35,7 +35,8 @@ pub(super) struct RecordsEnd {
 pub(super) struct Marker {
     /// The end before the last record. Everything up to it was durable when the marker was written.
     pub(super) synced: RecordsEnd,
-    /// The end after the last record. After a power loss, the marker can be on disk without that record.
+    /// The end after the last record. After a power loss, the marker can be on disk without that record, so this
+    /// is only an upper bound.
     pub(super) written: RecordsEnd,
 }
 

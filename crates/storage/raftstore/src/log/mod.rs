@@ -13,7 +13,7 @@
 //! - an entry can be read as soon as [`Log::append`] returns, and is durable when its callback succeeds;
 //! - after a crash a record is complete or absent; entries that need several records may be present in part;
 //! - records that were synced can't vanish unnoticed: the end marker and the witness say where the log has to end;
-//! - a log with damage does not open, but its intact entries can be copied to a new one;
+//! - a log with damage does not open before its damaged segments are set aside;
 //! - after the first failed write or sync nothing is acknowledged any more.
 //!
 //! Entries, votes and IDs are opaque bytes here.
@@ -28,14 +28,15 @@ mod recover;
 mod scrub;
 mod search;
 mod segment;
+mod synced;
 mod witness;
 mod writer;
 
-pub use end::{End, EndCondition};
 pub use inspect::{FoundLog, WitnessLocation};
 pub use reader::LogReader;
-pub use recover::Replacement;
+pub(crate) use recover::{is_segment, set_log_aside};
 pub use scrub::{ScrubPosition, Scrubbed, Scrubber};
+pub use synced::SyncedEntries;
 pub use witness::WITNESS_FILE;
 
 use crate::compression::Compression;
@@ -44,8 +45,8 @@ use bytes::Bytes;
 use index::Index;
 use parking_lot::RwLock;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
 use tokio::sync::Notify;
 use writer::{Command, Writer};
 
@@ -253,6 +254,11 @@ impl Log {
         &self.rotation
     }
 
+    /// How far the log is synced, as it changes.
+    pub fn synced(&self) -> Arc<SyncedEntries> {
+        self.writer.synced()
+    }
+
     /// The commands that are not completed yet.
     pub fn backlog(&self) -> &Arc<Backlog> {
         self.writer.backlog()
@@ -364,9 +370,7 @@ pub struct Rotation {
     /// Segments up to this one are removed.
     removed: AtomicU64,
     /// The number and the inode of the open segment.
-    open_file: RwLock<Option<(u64, Inode)>>,
-    /// The segment to which the last entries were copied after damage.
-    copy: OnceLock<u64>,
+    open_file: RwLock<Option<(u64, Option<Inode>)>>,
 }
 
 impl Rotation {
@@ -399,7 +403,7 @@ impl Rotation {
     }
 
     fn note_created(&self, segment: u64, file: &dyn File) {
-        *self.open_file.write() = file.inode().map(|inode| (segment, inode));
+        *self.open_file.write() = Some((segment, file.inode()));
         self.newest.store(segment, Ordering::SeqCst);
     }
 

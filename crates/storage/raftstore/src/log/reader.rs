@@ -3,7 +3,7 @@
 use super::format::{self, GROUP_HEAD, Group};
 use super::index::{FoundEntry, Index, SegmentFile};
 use super::{Entry, HardState};
-use crate::files::with_retries;
+use crate::files::{any_is_deleted, with_retries};
 use bytes::Bytes;
 use parking_lot::RwLock;
 use std::io;
@@ -29,6 +29,15 @@ impl LogReader {
     /// The error of the first read that has failed, in this reader or in a clone.
     pub fn damage(&self) -> Option<&str> {
         self.damage.get().map(String::as_str)
+    }
+
+    /// Whether somebody has deleted a segment that has entries. Blocks.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub fn has_deleted_files(&self) -> io::Result<bool> {
+        let files = self.index.read().files();
+        any_is_deleted(&files)
     }
 
     /// Index of the first and of the last entry; `None` when there are none.

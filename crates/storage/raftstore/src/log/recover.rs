@@ -1,41 +1,30 @@
-//! Makes a log that was read ready for writing: one without damage is continued, and one with damage is replaced.
+//! Makes a log that was read ready for writing: one without damage is continued, and damaged segments are set aside.
 //!
 //! The log may have been read from the page cache: after a crash or a failed sync that can contain bytes that are not on
 //! disk, and a later sync skips those that a failed one lost. Every record but the last was synced before the next one
 //! was written, so only the last one is written and synced again.
 
 use super::end::Tail;
-use super::format::{RecordBuilder, RecordKind};
+use super::format::RecordBuilder;
 use super::inspect::{DIRECTORY, FoundLog};
 use super::marker::{self, Marker, RecordsEnd};
 use super::segment::{self, OpenSegment, SEAL, Segments};
 use super::witness::{WITNESS_FILE, Witness, WitnessFile};
 use super::writer::Writer;
-use super::{HardState, Log, LogReader, OpenError, Options, Rotation, Scrubber};
+use super::{HardState, Log, OpenError, Rotation, Scrubber};
 use crate::compression::Compression;
-use crate::files::{File, Files};
+use crate::files::Files;
 use crate::histograms::LOG_SYNC;
 use bytes::Bytes;
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-/// Name of the segment that replaces a damaged log, until it is complete.
+/// Name of the empty segment that follows a damaged log, until it is complete.
 const REPLACEMENT: &str = "replacement.unfinished";
 
-/// A replacement skips one number. If older segments are left behind, the gap shows that it does not continue them.
-const REPLACEMENT_STEP: u64 = 2;
-
-/// Suffix of the segments of a damaged log. A member can't know all that they contain, so only an operator removes them.
+/// Suffix of the files that were set aside.
 pub(super) const SET_ASIDE: &str = ".damaged";
-
-/// A complete segment that can replace a damaged log.
-#[derive(Debug)]
-pub struct Replacement {
-    damaged: FoundLog,
-    number: u64,
-}
 
 impl FoundLog {
     /// Makes the content durable, erases an incomplete record at the end, and starts the writer. New entries are
@@ -98,111 +87,72 @@ impl FoundLog {
         Ok(Log { index, reader, rotation, scrubber, writer })
     }
 
-    /// Writes a single segment with this hard state and these entries of the [runs](Self::runs), and reads it back. The
-    /// log itself is not changed yet, so a disk that fails as a whole destroys nothing.
+    /// Sets the damaged segments aside, with all before them, and returns the rest of the log. A snapshot must have the
+    /// entries up to [`damaged_through`](Self::damaged_through), and the caller must purge them after it has opened the
+    /// log. If no entry is left, the log begins again with the hard state `empty`. After a crash, the next start finds
+    /// the damage again.
     ///
     /// # Errors
     /// [`OpenError::Io`].
-    pub fn write_replacement(
-        self,
-        state: &HardState,
-        entries: &[(LogReader, Range<u64>)],
-    ) -> Result<Replacement, OpenError> {
-        let witnessed = self.witness.as_ref().map_or(0, |witness| witness.segment);
-        let number =
-            self.numbers.last().map_or(witnessed, |newest| witnessed.max(*newest)) + REPLACEMENT_STEP;
+    pub fn drop_damaged(self, empty: &HardState) -> Result<FoundLog, OpenError> {
+        assert!(self.damaged_through().is_some(), "the damaged segments may have entries that no snapshot has");
+        let last_dropped = match self.first_entry_after_damage().and(self.last_damaged_segment()) {
+            Some(damaged) => damaged,
+            None => {
+                let newest = self.numbers.last().copied().max(self.last_damaged_segment()).unwrap_or_default();
+                write_empty_segment(&*self.files, newest + 1, empty).map_err(OpenError::io(REPLACEMENT))?;
+                newest
+            }
+        };
 
-        write_segment(&*self.files, self.options, number, state, entries)
-            .map_err(OpenError::io(REPLACEMENT))?;
-        Ok(Replacement { damaged: self, number })
-    }
-}
-
-impl Replacement {
-    /// Sets the damaged log aside, and reads the new one. After a crash, the next start finds the damage again.
-    ///
-    /// # Errors
-    /// [`OpenError::Io`].
-    pub fn install(self) -> Result<FoundLog, OpenError> {
-        let FoundLog { files, options, location, numbers, runs, newest, .. } = self.damaged;
+        let FoundLog { files, options, location, numbers, runs, newest, .. } = self;
         // Open files would keep their disk space.
         drop((runs, newest));
-
-        files.rename(REPLACEMENT, &segment::name(self.number)).map_err(OpenError::io(REPLACEMENT))?;
-        files.sync().map_err(OpenError::io(DIRECTORY))?;
-        for name in numbers.into_iter().map(segment::name) {
-            let renamed = files.rename(&name, &format!("{name}{SET_ASIDE}"));
-            renamed.and_then(|()| files.sync()).map_err(OpenError::io(&name))?;
+        for name in numbers.into_iter().filter(|number| *number <= last_dropped).map(segment::name) {
+            set_aside(&*files, &name).map_err(OpenError::io(&name))?;
         }
-        FoundLog::read(files, location, options)
+
+        let mut rest = FoundLog::read(files, location, options)?;
+        rest.damage.retain(|damage| damage.segment > last_dropped);
+        Ok(rest)
     }
 }
 
-impl Scrubber {
-    /// Copies this hard state and these entries of the open log to a new segment, because its own segments are damaged or
-    /// deleted. A start reads that segment like a replacement. The log must not be written any more. Blocks.
-    pub(crate) fn write_copy(
-        &self,
-        options: Options,
-        state: &HardState,
-        entries: (LogReader, Range<u64>),
-    ) -> io::Result<()> {
-        let number = self.witness.current().segment + REPLACEMENT_STEP;
-        write_segment(&*self.files, options, number, state, &[entries])?;
-
-        self.rotation.copy.get_or_init(|| number);
-        self.files.rename(REPLACEMENT, &segment::name(number))?;
-        self.files.sync()
+/// Sets all segments in `files` aside, and the witness in `data_dir`, so that a new log can begin there. Blocks.
+pub(crate) fn set_log_aside(files: &dyn Files, data_dir: &dyn Files) -> io::Result<()> {
+    for name in files.list()?.iter().filter(|name| is_segment(name)) {
+        set_aside(files, name)?;
     }
+    if data_dir.list()?.iter().any(|name| name == WITNESS_FILE) {
+        set_aside(data_dir, WITNESS_FILE)?;
+    }
+    Ok(())
 }
 
-fn write_segment(
-    files: &dyn Files,
-    options: Options,
-    number: u64,
-    state: &HardState,
-    entries: &[(LogReader, Range<u64>)],
-) -> io::Result<()> {
-    let file = files.create(REPLACEMENT, 0)?;
-    let mut end = RecordsEnd { offset: 0, last: state.purged.as_ref().map_or(0, |purged| purged.index) };
-    end.offset += write_verified(&*file, RecordBuilder::header(number, state), number, 0)?;
+/// Whether this is the name of a segment.
+pub(crate) fn is_segment(name: &str) -> bool {
+    segment::number(name).is_some()
+}
 
-    for (run, range) in entries {
-        let mut from = range.start;
-        while from < range.end {
-            let batch = run.read(from..range.end, options.batch_bytes)?;
-            end.last = batch.last().ok_or(io::ErrorKind::UnexpectedEof)?.index;
-            from = end.last + 1;
+fn set_aside(files: &dyn Files, name: &str) -> io::Result<()> {
+    files.rename(name, &format!("{name}{SET_ASIDE}"))?;
+    files.sync()
+}
 
-            let mut record = RecordBuilder::new(RecordKind::Batch);
-            for entry in &batch {
-                record.entry(entry);
-            }
-            end.offset += write_verified(&*file, record, number, end.offset)?;
-        }
-    }
-
-    // The space of the seal is written, too, so that it is allocated when the disk is full.
+/// Writes a segment that has only its header. It gets its name when it is complete.
+fn write_empty_segment(files: &dyn Files, number: u64, state: &HardState) -> io::Result<()> {
+    let header = RecordBuilder::header(number, state).finish(number, 0);
+    let last = state.purged.as_ref().map_or(0, |purged| purged.index);
+    let end = RecordsEnd { offset: header.len() as u64, last };
     let size = marker::segment_size(end.offset + SEAL);
-    file.write_at(&vec![0; (size - end.offset) as usize], end.offset)?;
+
+    let file = files.create(REPLACEMENT, size)?;
+    file.write_at(&header, 0)?;
     Marker::at(end).write(number, &*file, size)?;
-    file.sync()
-}
+    file.sync()?;
 
-/// Writes a record at `offset` and reads it back. Returns its length.
-fn write_verified(file: &dyn File, record: RecordBuilder, segment: u64, offset: u64) -> io::Result<u64> {
-    let bytes = record.finish(segment, offset);
-    file.write_at(&bytes, offset)?;
-
-    let mut read = vec![0; bytes.len()];
-    file.read_at(&mut read, offset)?;
-    if read != bytes {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "the disk returns other bytes than were written",
-        ));
-    }
-    Ok(bytes.len() as u64)
+    files.rename(REPLACEMENT, &segment::name(number))?;
+    files.sync()
 }
 
 /// Makes the end of the newest segment durable: its last intact record, zeros after it, and its marker.

@@ -64,75 +64,20 @@ impl Scrubber {
         Ok(Scrubbed::Damaged(Damage { segment: position.segment, offset: position.offset, reason }))
     }
 
-    /// Verifies all records. Blocks.
+    /// Whether the open segment still has its name. Writes to a deleted file succeed, but a start would not find them.
+    /// Blocks.
     ///
     /// # Errors
-    /// As [`step`](Self::step).
-    pub fn is_intact(&self) -> io::Result<bool> {
-        let mut position = ScrubPosition::default();
-        loop {
-            match self.step(position, 1 << 20)? {
-                Scrubbed::Intact(_, next) => position = next,
-                Scrubbed::Done => return Ok(true),
-                Scrubbed::Damaged(_) => return Ok(false),
-            }
-        }
-    }
-
-    /// Whether the file with the name of the newest segment has the last record. It does not if that segment was
-    /// deleted, or replaced by another file. Only the length of the record is read. Blocks.
-    ///
-    /// # Errors
-    /// An I/O error that says nothing about the file, such as too many open files.
+    /// An I/O error.
     pub fn is_end_in_place(&self) -> io::Result<bool> {
-        let durable = self.witness.current();
-        let expected = durable.end.offset - durable.last_record;
-        let found = self.files.open(&segment::name(durable.segment)).and_then(|file| {
-            let mut frame = [0; FRAME];
-            file.read_at(&mut frame, durable.last_record)?;
-            Ok(FRAME as u64 + u64::from(frame.as_slice().get_u32_le()))
-        });
-
-        match found {
+        let Some((number, inode)) = *self.rotation.open_file.read() else { return Ok(true) };
+        match with_retries(|| self.files.open(&segment::name(number))) {
             // The segment was purged meanwhile.
-            _ if durable.segment < self.rotation.oldest() => Ok(true),
-            Ok(length) => Ok(expected == 0 || length == expected),
+            _ if number < self.rotation.oldest() => Ok(true),
+            Ok(file) => Ok(file.inode().zip(inode).is_none_or(|(found, own)| found == own)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(expected == 0),
-            // The file exists. The scrub finds out whether the error lasts.
-            Err(error) if is_media_error(&error) => Ok(true),
             Err(error) => Err(error),
         }
-    }
-
-    /// Whether somebody has put other segments into the directory. No disk does that, so it is not damage. Blocks.
-    ///
-    /// # Errors
-    /// As [`is_end_in_place`](Self::is_end_in_place).
-    pub fn is_replaced(&self) -> io::Result<bool> {
-        // The removal of one segment, and the creation of one, may be under way or may have failed.
-        let first = self.rotation.oldest().saturating_sub(1);
-        let names = match self.files.list() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-            names => names?,
-        };
-        let own = first..=self.witness.current().segment + 1;
-        let is_own = |number: u64| own.contains(&number) || self.rotation.copy.get() == Some(&number);
-        if !names.iter().filter_map(|name| segment::number(name)).all(is_own) {
-            return Ok(true);
-        }
-
-        let Some((number, inode)) = *self.rotation.open_file.read() else { return Ok(false) };
-        let name = segment::name(number);
-        Ok(names.contains(&name) && self.files.open(&name)?.inode().is_some_and(|found| found != inode))
-    }
-
-    /// Whether the file with the name of the witness has what was written to the witness. Blocks.
-    ///
-    /// # Errors
-    /// As [`is_end_in_place`](Self::is_end_in_place).
-    pub fn is_witness_in_place(&self) -> io::Result<bool> {
-        self.witness.is_in_place()
     }
 
     /// Removes the segments that a repair has set aside. Blocks.

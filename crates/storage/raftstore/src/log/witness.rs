@@ -7,7 +7,7 @@
 //!
 //! It is synced before a vote is acknowledged, before a new segment gets entries, after each record in the last block of
 //! a segment, and when the log is opened and closed. After any other record it is updated without a sync. So a log that
-//! ends before its witness says is damaged, unless a volatile cache has lost a part of its last record.
+//! ends before its witness says is damaged.
 
 use super::marker::RecordsEnd;
 use crate::files::{File, Files, is_disk_full, read_small_file};
@@ -37,9 +37,10 @@ pub(super) struct Witness {
 }
 
 impl Witness {
-    /// Reads the witness. Returns `None` if it is missing or damaged.
-    pub(super) fn read(directory: &dyn Files) -> io::Result<Option<Witness>> {
-        Ok(read_small_file(directory, WITNESS_FILE)?.ok().and_then(|bytes| Witness::decode(&bytes)))
+    /// Reads the witness. The inner error says that it is missing, damaged or unreadable.
+    pub(super) fn read(directory: &dyn Files) -> io::Result<io::Result<Witness>> {
+        let decode = |bytes: Vec<u8>| Witness::decode(&bytes).ok_or(io::ErrorKind::InvalidData.into());
+        Ok(read_small_file(directory, WITNESS_FILE)?.and_then(decode))
     }
 
     /// Segment and offset, which only grow.
@@ -167,7 +168,7 @@ impl WitnessFile {
 
     /// Whether the file has what was written. This does not keep the writer of the log waiting, so it may overlap with
     /// a write, and then returns false.
-    pub(super) fn is_in_place(&self) -> io::Result<bool> {
+    fn is_in_place(&self) -> io::Result<bool> {
         let Some(directory) = &self.directory else { return Ok(false) };
         let before = self.current();
         let found = Witness::read(&**directory)?;
@@ -175,7 +176,7 @@ impl WitnessFile {
             found == before
                 || (before.position() < found.position() && found.position() <= self.current().position())
         };
-        Ok(self.exists() && found.is_some_and(is_current))
+        Ok(self.exists() && found.is_ok_and(is_current))
     }
 
     /// Creates the file again unless it has what was written. Returns whether it was damaged.
@@ -187,7 +188,7 @@ impl WitnessFile {
         }
 
         let mut state = self.state.lock();
-        if state.file.is_some() && Witness::read(&**directory)?.as_ref() == Some(&state.current) {
+        if state.file.is_some() && Witness::read(&**directory)?.is_ok_and(|found| found == state.current) {
             return Ok(false);
         }
 

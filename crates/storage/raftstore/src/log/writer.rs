@@ -4,7 +4,7 @@
 use super::format::{RecordBuilder, RecordKind};
 use super::index::{Index, Position};
 use super::segment::Segments;
-use super::{Backlog, Callback, Entry, HardState, LogError, LogSize, Options, Purged};
+use super::{Backlog, Callback, Entry, HardState, LogError, LogSize, Options, Purged, SyncedEntries};
 use crate::compression::{Compression, Compressor};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
@@ -55,6 +55,7 @@ pub(super) struct Writer {
     driver: Driver,
     size: Arc<AtomicU64>,
     backlog: Arc<Backlog>,
+    synced: Arc<SyncedEntries>,
 }
 
 enum Driver {
@@ -79,6 +80,7 @@ impl Writer {
         let size = Arc::clone(&segments.size);
         let durable = index.read().state().clone();
         let backlog = Arc::new(Backlog::new(options.queue));
+        let synced = Arc::new(SyncedEntries::new(synced_end(&index.read(), &durable)));
 
         let state = WriterState {
             files,
@@ -91,6 +93,7 @@ impl Writer {
             compression,
             compressor: Compressor::default(),
             backlog: Arc::clone(&backlog),
+            synced: Arc::clone(&synced),
         };
 
         let driver = if executor::is_simulated() {
@@ -102,7 +105,7 @@ impl Writer {
             Driver::Thread(Some(thread))
         };
 
-        Writer { commands: Some(commands), committed: None, driver, size, backlog }
+        Writer { commands: Some(commands), committed: None, driver, size, backlog, synced }
     }
 
     /// Queues a command; blocks while the queue is full.
@@ -134,6 +137,10 @@ impl Writer {
         &self.backlog
     }
 
+    pub(super) fn synced(&self) -> Arc<SyncedEntries> {
+        Arc::clone(&self.synced)
+    }
+
     pub(super) fn size(&self) -> LogSize {
         LogSize(Arc::clone(&self.size))
     }
@@ -156,6 +163,7 @@ impl Drop for Writer {
                 writer.state.close();
             }
         }
+        self.synced.stop(LogError::Closed);
     }
 }
 
@@ -173,8 +181,13 @@ struct SimulatedWriter {
 
 impl SimulatedWriter {
     fn start(self) -> Driver {
+        let synced = Arc::clone(&self.state.synced);
         let writer = Arc::new(Mutex::new(self));
         let notifier = Arc::new(Notify::new());
+
+        let waited_for = Arc::downgrade(&writer);
+        let write_queued = move || waited_for.upgrade().iter().for_each(|writer| writer.lock().take_all());
+        synced.write_queued.get_or_init(|| Box::new(write_queued));
 
         let task_writer = Arc::clone(&writer);
         let task_notifier = Arc::clone(&notifier);
@@ -210,6 +223,7 @@ struct WriterState {
     compression: Compression,
     compressor: Compressor,
     backlog: Arc<Backlog>,
+    synced: Arc<SyncedEntries>,
 }
 
 /// A record that is being filled, up to [`Options::batch_bytes`] unless a single entry is larger.
@@ -366,6 +380,7 @@ impl WriterState {
                 tracing::error!(%error, ?first, "log write failed; no further writes are acknowledged");
                 let error = Arc::new(error);
                 self.failed = Some(Arc::clone(&error));
+                self.synced.stop(LogError::Failed(Arc::clone(&error)));
                 LogError::Failed(error)
             }),
         };
@@ -403,6 +418,8 @@ impl WriterState {
             index.set_position(entry.index, entry.number, &written.segment, position);
         }
         index.trim();
+        // The index may already know of a purge that comes with a later record.
+        self.synced.set_end(synced_end(&index, &batch.after).min(batch.last + 1));
         drop(index);
 
         if self.durable.purged != batch.after.purged {
@@ -417,6 +434,11 @@ impl WriterState {
             None => Ok(()),
         }
     }
+}
+
+/// The index after the last entry that is synced, or whose purge is.
+fn synced_end(index: &Index, durable: &HardState) -> u64 {
+    index.durable_end().max(durable.purged.as_ref().map_or(0, |purged| purged.index + 1))
 }
 
 impl Batch {

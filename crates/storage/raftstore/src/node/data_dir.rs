@@ -1,6 +1,6 @@
 //! Persistent storage of a member: a data directory on disk or, in simulations, memory with injected faults.
 
-use super::Part;
+use super::{Part, restore_guard};
 use super::local_data_dir::LocalDataDir;
 use crate::disk::{SledVolume, Volume};
 use crate::files::{Files, SystemFiles, reserve};
@@ -35,24 +35,6 @@ pub enum DataDirError {
         /// What has gone wrong.
         fault: super::RestoreFault,
     },
-    /// The log, the snapshots or the state database are those of another data directory. Contains their path.
-    #[error(
-        "{} does not belong to the rest of its data directory. If this member has several disks, mount all of them. If \
-         a copy was put over the data directory, move that directory away, and put the copy in its place. If the files \
-         there are not needed, move them away, and also the hidden ones",
-        .0.display()
-    )]
-    ForeignPart(PathBuf),
-    /// A copy was put over the directory, and a newer snapshot or state database is left. Contains its path.
-    #[error(
-        "{} is newer than member.json, as after a copy was put over the data directory. {}",
-        .0.display(),
-        super::recovery::stamps::CHOICES_AFTER_COPY
-    )]
-    NewerFile(PathBuf),
-    /// The same may have happened to the files of a release that writes no stamps.
-    #[error(transparent)]
-    Leftover(super::recovery::Leftover),
     /// `member.json` can't be read.
     #[error("{} can't be read: {reason}", path.display())]
     Unreadable {
@@ -90,10 +72,11 @@ pub trait DataDir: Debug + Send + Sync {
     /// Keeps etcd from starting on the directory. Call it only when `member.json` exists.
     fn guard_against_etcd(&self) {}
 
-    /// The directories of the snapshots and of the state database, if they are on a file system. They need not exist.
-    fn stamped_parts(&self) -> Vec<(Part, PathBuf, Arc<dyn Files>)> {
-        Vec::new()
-    }
+    /// The names in the directory of a part, without those that can't hold data. It creates no directory.
+    ///
+    /// # Errors
+    /// [`DataDirError`].
+    fn names(&self, part: Part) -> Result<Vec<String>, DataDirError>;
 
     /// Returns the directory of the log and creates it if necessary.
     ///
@@ -142,11 +125,14 @@ impl DataDir for LocalDataDir {
         LocalDataDir::guard_against_etcd(self);
     }
 
-    fn stamped_parts(&self) -> Vec<(Part, PathBuf, Arc<dyn Files>)> {
-        vec![
-            (Part::Snapshot, self.snapshots(), Arc::new(SystemFiles::existing(&self.snapshots()))),
-            (Part::State, self.state(), Arc::new(SystemFiles::existing(&self.state()))),
-        ]
+    fn names(&self, part: Part) -> Result<Vec<String>, DataDirError> {
+        let path = match part {
+            Part::Log => self.log(),
+            Part::Snapshot => self.snapshots(),
+            Part::State => self.state(),
+            Part::Member => self.path(),
+        };
+        restore_guard::names(&path).map_err(|source| DataDirError::Io { path, source })
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

@@ -4,7 +4,6 @@
 //! A [`FatalError`] goes to no client: it stops a running member.
 
 use super::Part;
-use super::recovery::Refusal;
 use super::tenants::Limit;
 use crate::key_index::Damaged;
 use crate::log::EntryId;
@@ -190,7 +189,19 @@ pub enum FatalError {
     /// Consensus has stopped, for example because the log can't be written.
     #[error("{0}")]
     Consensus(String),
-    /// A file is damaged or missing. The next start repairs that.
+    /// The disk returns an I/O error, as after its volume was detached.
+    #[error("the data directory can't be read ({0}); start the member again when its volume is back")]
+    Disk(String),
+    /// The data directory is empty or not whole, and the member may not rejoin. Says what an operator can do.
+    #[error("{0}")]
+    NotWhole(String),
+    /// The member has given up its ID, and only a start can get a new one.
+    #[error("the data directory of member {member:x} is empty or outdated, so it restarts to rejoin with a new ID")]
+    Outdated {
+        /// The old member ID.
+        member: u64,
+    },
+    /// A file is damaged or missing. The next start repairs that, or rejoins.
     #[error("the {} of this member is damaged: {details}", part.name())]
     Damaged {
         /// What is damaged.
@@ -201,10 +212,10 @@ pub enum FatalError {
     /// The leader lacks an entry that is committed on this member.
     #[error(
         "member {member:x} has committed entry {committed}, but the leader has entry {leaders}: the other members \
-         have lost writes that this one has. To keep them, stop all members, start this one alone, save a backup \
-         from it, and restore that on all members, which lose what they have written since. To give them up, move its \
-         data directory away and start the member again: it gets the data of the others. If the others are no majority, \
-         restore all members from a backup of one of them instead"
+         have lost writes that this one has. To keep them, stop all members, save a backup of this one with \
+         `pintle ctl accept-loss DIR --save FILE`, and restore that on all members, which lose what they have written \
+         since. To give them up, move its data directory away, and start the member with --replace-lost-member. If the \
+         others are no majority, restore all members from a backup of one of them instead"
     )]
     Contradicted {
         /// Member ID.
@@ -216,10 +227,8 @@ pub enum FatalError {
     },
     /// The member was removed from its cluster.
     #[error(
-        "member {member:x} was removed from the cluster, so the data in this directory is outdated. If `pintle ctl member \
-         list` has another ID for this machine, the member was replaced while this directory was missing: move all files \
-         out of the directory, and start the member again. Otherwise, to run a member here again, also add it (`pintle \
-         ctl member add`), and start it with --initial-cluster-state=existing"
+        "member {member:x} was removed from the cluster, so the data in this directory is outdated. To run a member here \
+         again, add it (`pintle ctl member add`), and start it with --initial-cluster-state=existing"
     )]
     Removed {
         /// Member ID.
@@ -243,7 +252,8 @@ pub enum FatalError {
     /// The member has lost its data directory, and knows no other member that could help it to recover.
     #[error(
         "member {member:x} has been in this cluster before, and its data directory is empty. If its disk is not mounted, \
-         mount it. Add the other members to --initial-cluster if the data is lost: the member then gets it from them"
+         mount it. If the data is lost, add the other members to --initial-cluster, and start it with \
+         --replace-lost-member: the member then gets the data from them"
     )]
     LostDataDir {
         /// Member ID.
@@ -253,8 +263,8 @@ pub enum FatalError {
     #[error(
         "member {member:x} has founded a cluster of its own, but other members regard it as a member of \
          theirs: it has probably lost its data directory. They do not have the writes that it has accepted \
-         since. To keep their data, mount its disk, or move its files away and add the other members to \
-         --initial-cluster. To keep the data of this member, stop them and start it again"
+         since. To keep their data, mount its disk; or move its files away, add the other members to \
+         --initial-cluster, and start it with --replace-lost-member. To keep the data of this member, stop them and start it again"
     )]
     SecondCluster {
         /// Member ID.
@@ -263,7 +273,8 @@ pub enum FatalError {
     /// The corruption check at the start has found that the majority has another state.
     #[error(
         "this member's state differs from that of the majority at revision {revision}: move the data \
-         directory of {member:x} away and keep it. Then start the member again, so that it gets the data of the others"
+         directory of {member:x} away and keep it. Then start the member with --replace-lost-member, so that it gets the \
+         data of the others"
     )]
     Corrupt {
         /// Member ID.
@@ -276,17 +287,19 @@ pub enum FatalError {
 impl FatalError {
     /// Whether the member should be started again at once, because a start repairs what has stopped it.
     pub fn is_repaired_by_restart(&self) -> bool {
-        matches!(self, FatalError::Damaged { .. } | FatalError::Rejoined { .. })
+        matches!(self, FatalError::Damaged { .. } | FatalError::Outdated { .. } | FatalError::Rejoined { .. })
     }
-}
 
-impl Refusal {
-    pub(super) fn error(self, member: u64) -> FatalError {
-        match self {
-            Refusal::Removed => FatalError::Removed { member },
-            Refusal::Duplicate => FatalError::Duplicate { member },
-            Refusal::NoPeers => FatalError::LostDataDir { member },
-            Refusal::SecondCluster => FatalError::SecondCluster { member },
-        }
+    /// Whether each further start fails in the same way, until somebody changes the cluster or the data directory. Other
+    /// errors can end by themselves, for example when a volume is mounted.
+    pub fn is_permanent(&self) -> bool {
+        matches!(
+            self,
+            FatalError::Contradicted { .. }
+                | FatalError::Removed { .. }
+                | FatalError::Duplicate { .. }
+                | FatalError::SecondCluster { .. }
+                | FatalError::Corrupt { .. }
+        )
     }
 }

@@ -53,9 +53,7 @@ impl LocalDataDir {
         };
 
         restore_guard::check(path)?;
-        for name in ["log", "snapshots"] {
-            permissions::create_directory(&path.join(name)).map_err(io_error(path))?;
-        }
+        permissions::create_directory(path).map_err(io_error(path))?;
 
         let lock_path = path.join("lock");
         let lock = permissions::file_options().create(true).truncate(false).write(true).open(&lock_path);

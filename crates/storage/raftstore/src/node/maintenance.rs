@@ -30,6 +30,7 @@ impl Inner {
     /// Writes a snapshot and then passes it to consensus, which would stop if it could not write one. Returns the index
     /// of its last entry.
     pub(super) async fn write_snapshot(self: &Arc<Self>) -> Result<u64> {
+        executor::wait_for(Device::Log).await;
         executor::wait_for(Device::State).await;
         executor::wait_for(Device::Snapshots).await;
 

@@ -15,9 +15,7 @@ use super::identity::Identity;
 use super::recovery::State;
 use super::repairs::Part;
 use super::restore_guard;
-use crate::files::{Files, peek_small_file, read_small_file};
-use crate::log::EntryId;
-use crate::raft::Doubt;
+use crate::files::{Files, is_media_error, peek_small_file, read_small_file};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -60,36 +58,24 @@ pub(crate) struct MemberJson {
     cluster: String,
     member: String,
     token: String,
-    /// This field, `alone`, `lost` and `doubt` store the [`State`] in the way that earlier releases read it.
-    #[serde(rename = "unproven", default, skip_serializing_if = "Not::not")]
-    bootstrap_pending: bool,
-    /// Whether the member has founded its cluster and never had another member.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    alone: bool,
-    /// Whether other members have shown that this one lost data.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    lost: bool,
+    #[serde(flatten, with = "state_fields")]
+    pub(crate) state: State,
+    /// The random number with which a directory without an ID claims one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) claimant: Option<u64>,
     /// Whether a log was created. From then on, a missing one is damage.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) log: bool,
     /// The same for the witness of the log.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) witness: bool,
+    /// Whether each entry was synced in the log before it reached the state database or a snapshot. Earlier releases
+    /// don't ensure that, and they drop this field.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) logs_first: bool,
     /// The other members, which may differ from those in the flags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peers: Option<RecordedPeers>,
-    /// The entries that the member has to get back before it votes freely.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    doubt: Option<Doubt>,
-    /// What the member has reported as possibly lost. An operator can accept that loss.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) loss: Option<String>,
-    /// The last entry that a voter had in the latest survey about that loss. An acceptance gives up only later ones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) remaining: Option<EntryId>,
-    /// The damaged part for which the member has stopped, so that its next start repairs it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) repairing: Option<Part>,
     /// Number of repairs. A repair may restart the process, so they can't be counted in memory.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) repairs: BTreeMap<Part, u64>,
@@ -100,15 +86,57 @@ pub(crate) struct MemberJson {
     /// tells the directory of a running member from an earlier copy, or from a volume that is mounted over it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     process: Option<u64>,
-    /// The random ID of this directory, which the stamps of its parts repeat.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) directory: Option<u64>,
-    /// The highest index of a snapshot, and the highest number of a state database, that this directory has had.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) highest: BTreeMap<Part, u64>,
     /// Grows with each change, so that the newer of two intact files is known.
     #[serde(default)]
     sequence: u64,
+}
+
+/// The [`State`] as the fields that release 0.4.0 reads and writes.
+mod state_fields {
+    use super::State;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use std::ops::Not;
+
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Fields {
+        #[serde(skip_serializing_if = "Not::not")]
+        unproven: bool,
+        #[serde(skip_serializing_if = "Not::not")]
+        alone: bool,
+        #[serde(skip_serializing_if = "Not::not")]
+        lost: bool,
+        #[serde(skip_serializing)]
+        doubt: Option<Doubt>,
+    }
+
+    /// Earlier releases have run on a log that may have lost entries.
+    #[derive(Deserialize)]
+    struct Doubt {
+        /// If it is false, a power loss has only interrupted a write.
+        is_damage: bool,
+    }
+
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    pub(super) fn serialize<S: Serializer>(state: &State, serializer: S) -> Result<S::Ok, S::Error> {
+        let fields = Fields {
+            unproven: matches!(state, State::New | State::Rejoining),
+            alone: matches!(state, State::Alone | State::Contested),
+            lost: matches!(state, State::Rejoining | State::Contested),
+            doubt: None,
+        };
+        fields.serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<State, D::Error> {
+        Ok(match Fields::deserialize(deserializer)? {
+            Fields { lost: true, alone: true, .. } => State::Contested,
+            Fields { lost: true, .. } | Fields { doubt: Some(Doubt { is_damage: true }), .. } => State::Rejoining,
+            Fields { alone: true, .. } => State::Alone,
+            Fields { unproven: true, .. } => State::New,
+            Fields { .. } => State::Member,
+        })
+    }
 }
 
 /// The other members in an applied membership.
@@ -121,41 +149,6 @@ pub(crate) struct RecordedPeers {
 }
 
 impl MemberJson {
-    pub(crate) fn state(&self) -> State {
-        match self {
-            MemberJson { format: 0, .. } | MemberJson { lost: true, alone: true, .. } => State::New,
-            MemberJson { lost: true, .. } => State::Rejoining,
-            MemberJson { alone: true, .. } => State::Alone,
-            MemberJson { bootstrap_pending: true, .. } => State::New,
-            MemberJson { doubt: Some(doubt), .. } => State::InDoubt(*doubt),
-            MemberJson { .. } => State::Member,
-        }
-    }
-
-    pub(crate) fn set_state(&mut self, state: State) {
-        assert_ne!(state, State::Frozen, "only a process can be frozen");
-
-        // A founder that was contacted is new again, but its data must never join the other cluster.
-        self.alone = state == State::Alone || (state == State::New && self.alone);
-        self.lost = state == State::Rejoining || (state == State::New && self.alone);
-        self.bootstrap_pending = !state.is_in_raft() && !self.alone;
-        self.doubt = state.doubt();
-        if self.doubt.is_none() {
-            self.loss = None;
-            self.remaining = None;
-        }
-    }
-
-    /// Whether the data is that of a cluster which has never had another member.
-    pub(crate) fn has_founded_alone(&self) -> bool {
-        self.alone
-    }
-
-    pub(super) fn raise_highest(&mut self, part: Part, number: u64) {
-        let highest = self.highest.entry(part).or_default();
-        *highest = number.max(*highest);
-    }
-
     pub(crate) fn set_identity(&mut self, identity: &Identity) {
         self.format = self.format.max(FORMAT_PLAIN);
         self.cluster = format!("{:x}", identity.cluster);
@@ -221,7 +214,7 @@ impl MemberFile {
     /// Reads both files, and changes nothing.
     ///
     /// # Errors
-    /// [`DataDirError`] after an I/O error, or if a newer release has written the directory. Damage is no error.
+    /// [`DataDirError`] after an I/O error that leaves no intact file, or if a newer release has written the directory. Damage is no error.
     pub fn read(directory: Arc<dyn Files>, data_dir: &std::path::Path) -> Result<MemberFile, DataDirError> {
         let path = data_dir.join(MEMBER_FILE);
         let read = |name| {
@@ -229,7 +222,15 @@ impl MemberFile {
                 .map_err(|source| DataDirError::Io { path: data_dir.join(name), source })
         };
 
-        let (contents, damage) = match (read(MEMBER_FILE)?, read(MEMBER_COPY)?) {
+        let files = match (read(MEMBER_FILE)?, read(MEMBER_COPY)?) {
+            // A detached volume fails every read. That must not look like an empty directory.
+            (Err(source), Err(_)) | (Err(_), Err(source)) if is_media_error(&source) => {
+                return Err(DataDirError::Io { path, source });
+            }
+            (original, copy) => (original.map_err(reason), copy.map_err(reason)),
+        };
+
+        let (contents, damage) = match files {
             (Ok((original, true)), Ok((copy, _))) if copy.sequence > original.sequence => {
                 (copy, vec![(MEMBER_FILE, "it is outdated".to_owned())])
             }
@@ -277,16 +278,23 @@ impl MemberFile {
 
     /// The stored state of recovery.
     pub fn state(&self) -> State {
-        self.contents.lock().state()
+        self.contents.lock().state
     }
 
     /// Finds out whose directory this is now. It is cheap, because it reads from the page cache. Blocks.
     pub(super) fn owner(&self) -> io::Result<Owner> {
         let own = self.contents();
-        let mut owner = Owner::Nobody;
+        let mut owner = Ok(Owner::Nobody);
 
         for name in [MEMBER_FILE, MEMBER_COPY] {
-            let Some(text) = peek_small_file(&*self.directory, name)? else { continue };
+            let text = match peek_small_file(&*self.directory, name)? {
+                Ok(text) => text,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                Err(error) => {
+                    owner = Err(error);
+                    continue;
+                }
+            };
             let Ok((found, _)) = MemberJson::decode(&text) else { continue };
             let is_written_here = found.process == self.process && found.sequence >= own.sequence;
             // On a full disk, the file is still the one that this process has read.
@@ -295,11 +303,11 @@ impl MemberFile {
             if is_written_here || is_as_read {
                 return Ok(Owner::This);
             }
-            owner = Owner::Other;
+            owner = Ok(Owner::Other);
         }
 
-        let is_being_restored = peek_small_file(&*self.directory, restore_guard::UNFINISHED)?.is_some();
-        Ok(if is_being_restored { Owner::Other } else { owner })
+        let is_being_restored = peek_small_file(&*self.directory, restore_guard::UNFINISHED)?.is_ok();
+        if is_being_restored { Ok(Owner::Other) } else { owner }
     }
 
     /// Fails unless the directory is still that of this member, or still a new one. Blocks.
@@ -314,14 +322,6 @@ impl MemberFile {
         ))
     }
 
-    /// Writes the files into a directory that was emptied, for a member that has to rejoin its cluster. Blocks.
-    pub(super) fn begin_again(&self) -> Result<(), DataDirError> {
-        let _writing = self.writing.lock();
-        let mut contents = MemberJson { log: false, witness: false, ..self.contents() };
-        contents.set_state(State::Rejoining);
-        self.write(contents)
-    }
-
     /// The files that were missing or damaged when they were read, with the reason. That includes `member.json` in a
     /// new directory.
     pub fn damage(&self) -> &[(&'static str, String)] {
@@ -333,17 +333,16 @@ impl MemberFile {
         self.contents.lock().clone()
     }
 
-    /// The error for a used directory without an identity.
-    pub(crate) fn unreadable(&self) -> DataDirError {
-        let reason = self.damage.first().map_or("it is missing", |(_, reason)| reason).to_owned();
-        DataDirError::Unreadable { path: self.path.clone(), reason }
+    /// Why a directory has no identity.
+    pub(crate) fn why_unreadable(&self) -> String {
+        self.damage.first().map_or("it is missing", |(_, reason)| reason).to_owned()
     }
 
     /// Stores the identity durably.
     pub(crate) fn write_identity(&self, identity: &Identity, state: State) -> Result<(), DataDirError> {
         self.change(|contents| {
             contents.set_identity(identity);
-            contents.set_state(state);
+            contents.state = state;
         })
     }
 
@@ -379,7 +378,7 @@ impl MemberFile {
                     continue;
                 }
                 Ok(_) => "it is outdated".to_owned(),
-                Err(reason) => reason,
+                Err(error) => reason(error),
             };
 
             self.write(contents)?;
@@ -414,13 +413,14 @@ impl MemberFile {
     }
 }
 
-/// Reads one of the two files, as [`MemberJson::decode`] does. The inner error says what is damaged.
-fn read_one(directory: &dyn Files, name: &str) -> io::Result<Result<(MemberJson, bool), String>> {
-    Ok(match read_small_file(directory, name)? {
-        Ok(text) => MemberJson::decode(&text),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Err("it is missing".to_owned()),
-        Err(error) => Err(error.to_string()),
-    })
+/// Reads one of the two files, as [`MemberJson::decode`] does. The inner error says that it is missing, unreadable or damaged.
+fn read_one(directory: &dyn Files, name: &str) -> io::Result<io::Result<(MemberJson, bool)>> {
+    Ok(read_small_file(directory, name)?.and_then(|text| MemberJson::decode(&text).map_err(io::Error::other)))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is the argument of `map_err`")]
+fn reason(error: io::Error) -> String {
+    if error.kind() == io::ErrorKind::NotFound { "it is missing".to_owned() } else { error.to_string() }
 }
 
 #[cfg(test)]
@@ -456,9 +456,8 @@ mod tests {
             State::New,
             State::Member,
             State::Alone,
-            State::New,
+            State::Contested,
             State::Rejoining,
-            State::InDoubt(Doubt::UNBOUNDED),
         ] {
             read(&files).write_identity(&identity(), state).unwrap();
 
@@ -495,6 +494,29 @@ mod tests {
 
         let file = read(&files);
         assert_eq!((file.state(), file.damage()), (State::Alone, &[][..]));
+    }
+
+    #[test]
+    fn only_a_doubt_after_damage_makes_a_member_of_an_earlier_release_rejoin() {
+        for (is_damage, state) in [(true, State::Rejoining), (false, State::Member)] {
+            let doubt = format!(r#"{{"through": {{"term": 2, "index": {}}}, "is_damage": {is_damage}}}"#, u64::MAX);
+            let earlier = format!(r#"{{"format": 2, "cluster": "c", "member": "a", "token": "t", "doubt": {doubt}}}"#);
+            let files = MemoryFiles::new();
+            files.create(MEMBER_FILE, 0).unwrap().write_at(earlier.as_bytes(), 0).unwrap();
+            assert_eq!(read(&files).state(), state);
+        }
+    }
+
+    #[test]
+    fn files_that_the_disk_can_not_read_are_not_missing() {
+        let files = written();
+        let file = read(&files);
+        files.make_unreadable(MEMBER_FILE, 0);
+        assert_eq!(read(&files).identity(), Some(identity()));
+
+        files.make_unreadable(MEMBER_COPY, 0);
+        assert!(file.owner().is_err_and(|error| is_media_error(&error)));
+        assert!(matches!(MemberFile::read(Arc::new(files), Path::new("data")), Err(DataDirError::Io { .. })));
     }
 
     #[test]

@@ -132,7 +132,7 @@ impl Node {
         let announced = |known: Member| {
             let name = name.to_owned();
             let client_urls = client_urls.clone();
-            Member { name, client_urls, max_cluster_version: self.max_cluster_version(), ..known }
+            Member { name, client_urls, max_cluster_version: self.max_cluster_version(), claimant: 0, ..known }
         };
 
         if announced(known()?) == known()? {

@@ -56,7 +56,7 @@ pub use leases::RemainingTtl;
 pub use member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
 pub use members::{PeerUrlError, parse_peer_url};
 pub use peer::{PeerAccess, PeerCall};
-pub use repairs::{Part, accept_loss, accept_loss_in, accept_newest_files};
+pub use repairs::Part;
 pub use restore_guard::RestoreFault;
 pub use start::{Options, ResourceLimits, StartError};
 pub use telemetry::{METRIC_LABELS, describe};
@@ -157,10 +157,8 @@ impl Inner {
     }
 
     fn is_lagging(&self) -> bool {
-        match self.recovery.state() {
-            State::Rejoining => return true,
-            State::Frozen => return !self.is_sole_voter(),
-            State::New | State::Alone | State::Member | State::InDoubt(_) => {}
+        if self.is_frozen() || self.recovery.state() == State::Rejoining {
+            return true;
         }
         if self.consensus.disk_stall().is_some() {
             // No other member can do better than a leader that has found no successor.
@@ -235,10 +233,10 @@ impl Node {
         self.inner.follows_leader()
     }
 
-    /// Whether this member rejects requests, because it is far behind the leader, its disk is stalled, or damage has
-    /// destroyed entries that it has not got back yet.
+    /// Whether this member rejects requests, because it is far behind the leader, its disk is stalled, or it has
+    /// left Raft.
     pub fn is_lagging(&self) -> bool {
-        self.inner.is_lagging() || self.inner.consensus.doubt().is_some_and(|doubt| doubt.is_damage)
+        self.inner.is_lagging()
     }
 
     /// What the disk has stopped writing, if anything.
@@ -358,14 +356,6 @@ impl Node {
         error.expect("`self` has the sender")
     }
 
-    /// Whether this member has failed because the cluster can't use it anymore: it was removed, its data was lost, or
-    /// its state is corrupt. It would fail again after a restart.
-    pub fn is_excluded(&self) -> bool {
-        self.inner.fatal_error.borrow().as_ref().is_some_and(|error| {
-            !error.is_repaired_by_restart() && !matches!(error, FatalError::Consensus(_))
-        })
-    }
-
     /// Number of repairs of a part of the data directory, since that was created.
     pub fn repairs(&self, part: Part) -> u64 {
         self.inner.member_file.repairs(part)
@@ -382,7 +372,7 @@ impl Node {
 
     /// Transfers leadership to another reachable voter, if this member is the leader.
     pub async fn resign(&self) {
-        if !self.awaits_repair() {
+        if !self.is_frozen() {
             return self.hand_over().await;
         }
 

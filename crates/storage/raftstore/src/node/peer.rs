@@ -11,7 +11,6 @@
 
 use super::Node;
 use super::recovery::State;
-use crate::executor;
 use crate::log::EntryId;
 use crate::raft::{ConsensusError, PeerError, Rejection, members};
 use futures_util::stream::{self, BoxStream};
@@ -86,39 +85,10 @@ impl Node {
         &self,
         requests: BoxStream<'static, PeerResult<wire::InstallSnapshotRequest>>,
     ) -> PeerResult<wire::InstallSnapshotResponse> {
-        if !self.inner.recovery.state().is_in_raft() {
+        if !self.is_in_raft() {
             return Err(unavailable("it may have lost its data, and asks the other members first"));
         }
         self.inner.consensus.install_snapshot(requests).await
-    }
-
-    /// Sends the newest snapshot. Creates a new one if it does not reach the requested index and the applied state
-    /// does.
-    ///
-    /// # Errors
-    /// [`PeerError::Rejected`].
-    pub async fn snapshot_for_peer(
-        &self,
-        request: &wire::FetchSnapshotRequest,
-    ) -> PeerResult<BoxStream<'static, wire::SnapshotPart>> {
-        let store = &self.inner.store;
-        let find_snapshot = || store.newest_snapshot().filter(|file| file.entry_id.index >= request.needed);
-
-        if find_snapshot().is_none() && store.applied().is_some_and(|applied| applied.index >= request.needed)
-        {
-            self.inner.write_snapshot().await.map_err(|error| unavailable(&error.to_string()))?;
-        }
-        let file = find_snapshot().ok_or_else(|| unavailable("no snapshot reaches the requested index"))?;
-
-        // The requesting member can't verify the content against its own log, so verify the file first.
-        let store = Arc::clone(store);
-        let verifying =
-            executor::blocking(move || store.replace_if_damaged(&file).map(|_| store.newest_snapshot()));
-        let verified = verifying.await.map_err(|error| unavailable(&error.to_string()))?;
-        let file = verified.map_err(|error| unavailable(&error.to_string()))?;
-        let file = file.ok_or_else(|| unavailable("no snapshot reaches the requested index"))?;
-
-        crate::raft::snapshot_parts(file, request.offset).map_err(|error| unavailable(&error.to_string()))
     }
 
     /// Returns the read index as the leader.
@@ -223,7 +193,7 @@ const LINEARIZE_TIMEOUT: Duration = Duration::from_secs(2);
 pub enum PeerCall {
     /// Requests of the Raft protocol: append entries, votes, snapshots from the leader and leadership transfer.
     Consensus,
-    /// All other requests: forwarded reads and writes, membership changes, fetching a snapshot.
+    /// All other requests: forwarded reads and writes, and membership changes.
     Service,
 }
 

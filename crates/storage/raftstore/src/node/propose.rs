@@ -99,10 +99,6 @@ impl Inner {
         if !self.is_frozen() {
             return Ok(());
         }
-        if !self.is_sole_voter() {
-            // After this error, clients try another member.
-            return Err(NodeError::NotServing);
-        }
         Err(Error::NotApplied(Reason::Unavailable(self.recovery_status().unwrap_or_default().into())).into())
     }
 

@@ -94,18 +94,14 @@ impl Inner {
     }
 
     fn keeps_up(&self) -> bool {
-        self.follows_leader() && self.consensus.lag() == Lag::None && self.consensus.doubt().is_none()
+        self.follows_leader() && self.consensus.lag() == Lag::None
     }
 
     /// Whether all acknowledged writes are applied here without asking anybody. This holds if this member is the only
     /// voter and has applied an entry of its current term, because it acknowledges only applied writes.
     pub(super) fn is_current(&self) -> bool {
-        if self.is_frozen() {
-            return self.is_sole_voter();
-        }
-
         let applied_term = self.store.applied().map(|entry_id| entry_id.term);
-        applied_term.is_some() && self.consensus.sole_voter_term() == applied_term
+        applied_term.is_some() && !self.is_frozen() && self.consensus.sole_voter_term() == applied_term
     }
 
     /// Requests the read index from the leader and waits until it is applied here.

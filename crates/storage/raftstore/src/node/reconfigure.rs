@@ -173,11 +173,17 @@ impl Inner {
             }
         }
 
+        // An ID is claimed once. Only the same directory may repeat its claim, until its member has started.
+        if update.claimant != 0 && known.is_used() && update.claimant != known.claimant {
+            return Err(NodeError::PeerUrlExists);
+        }
+
         let updated = match part {
             MemberPart::Attributes => Member {
                 name: update.name,
                 client_urls: update.client_urls,
                 max_cluster_version: update.max_cluster_version,
+                claimant: update.claimant,
                 ..known.clone()
             },
             MemberPart::PeerUrls => Member { peer_urls: update.peer_urls, ..known.clone() },

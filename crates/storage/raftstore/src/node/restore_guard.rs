@@ -11,7 +11,6 @@
 use super::data_dir::DataDirError;
 use super::etcd_guard::GUARD_DIRECTORY;
 use super::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
-use super::recovery::stamps::is_data;
 use crate::files::{SystemFiles, permissions};
 use crate::log::WITNESS_FILE;
 use std::fs::{self, File};
@@ -208,6 +207,11 @@ pub(crate) fn names(directory: &Path) -> io::Result<Vec<String>> {
     };
     let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
     Ok(names.filter(|name| is_data(name)).collect())
+}
+
+/// The root of a new file system has `lost+found`, and release 0.4.0 has left empty hidden files.
+fn is_data(name: &str) -> bool {
+    name != "lost+found" && !name.starts_with(".stamp-")
 }
 
 fn create(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {

@@ -7,10 +7,11 @@
 //! | a snapshot | set aside; `retention` writes a new one from the state |
 //! | the log, the state database | the member freezes, and its next start repairs them, see `recovery` |
 
-use super::Inner;
+use super::{FatalError, Inner};
 use super::member_file::{Owner, RecordedPeers};
 use super::repairs::Part;
 use crate::executor;
+use crate::files::is_media_error;
 use crate::log::{self, EntryId, Scrubbed};
 use crate::raft::members;
 use bytes::Bytes;
@@ -46,7 +47,7 @@ pub(super) async fn scrub(inner: Arc<Inner>) {
 
         pass.bytes = 0;
         if let Some((part, details)) = pass.run().await {
-            pass.inner.report_damage(part, details).await;
+            pass.inner.report_damage(part, details);
             return;
         }
     }
@@ -196,10 +197,7 @@ pub(super) async fn watch(inner: Arc<Inner>) {
         }
 
         // This can't wait for the scrub, because the member would acknowledge writes to a deleted log for hours.
-        if let Some((part, details)) = inner.find_damage().await {
-            inner.report_damage(part, details).await;
-            return;
-        }
+        inner.check_for_damage().await;
         inner.next_tick_or_entry(applied, BUSY_TICK, IDLE_TICK).await;
     }
 }
@@ -211,13 +209,21 @@ impl Inner {
         in_log.or_else(|| self.store.damage().map(|details| (Part::State, details)))
     }
 
-    /// As [`known_damage`](Self::known_damage), and also files that were deleted or replaced.
-    pub(super) async fn find_damage(self: &Arc<Self>) -> Option<(Part, String)> {
+    /// Freezes this member after [known damage](Self::known_damage), or if its files were deleted or replaced. Ends it if
+    /// its volume fails.
+    pub(super) async fn check_for_damage(self: &Arc<Self>) {
         let missing = self.on_disk(Inner::missing_file).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "can't check whether the files of this member still exist");
+            if is_media_error(&error) {
+                self.fail(FatalError::Disk(format!("{}: {error}", self.data_dir.path().display())));
+            } else {
+                tracing::debug!(%error, "can't check whether the files of this member still exist");
+            }
             None
         });
-        missing.or_else(|| self.known_damage())
+
+        if let Some((part, details)) = missing.or_else(|| self.known_damage()) {
+            self.report_damage(part, details);
+        }
     }
 
     /// Describes `member.json` or the end of the log, if a start would not find it. Writes to a deleted log still
@@ -275,7 +281,7 @@ impl Inner {
     }
 
     /// Blocks.
-    pub(super) fn repair_small_files(&self) -> io::Result<()> {
+    fn repair_small_files(&self) -> io::Result<()> {
         if let Some(damage) = self.member_file.repair().map_err(io::Error::other)? {
             self.member_file.note_repair(Part::Member, &damage);
         }

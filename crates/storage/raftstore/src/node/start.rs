@@ -14,7 +14,6 @@ use crate::raft::{Consensus, ConsensusError, DiskQuota, Member, Peers, RaftTimeo
 use crate::store::{self, Store};
 use futures_util::future::BoxFuture;
 use pintle_storage::Limits;
-use pintle_wire::pintle::peer::IntroduceResponse;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::num::NonZeroU32;
@@ -42,8 +41,10 @@ pub struct Options {
     /// Whether the data is thrown away after a test. The only initial member then does not wait for a cluster that it
     /// may have been in.
     pub is_disposable: bool,
-    /// Whether a member that has lost its data directory replaces itself by a new member, without an operator.
+    /// Whether a member with an empty data directory or log replaces itself by a new member, without an operator.
     pub replaces_lost_member: bool,
+    /// Whether the member has restarted itself. It then founds no cluster, because its volume may have gone meanwhile.
+    pub is_restarted: bool,
     /// Timeouts of consensus.
     pub timeouts: RaftTimeouts,
     /// Limits of requests.
@@ -126,62 +127,12 @@ pub enum StartError {
     /// The cluster can't use this directory.
     #[error(transparent)]
     Refused(FatalError),
-    /// The directory has data, but nothing says whose it is.
-    #[error(
-        "{0}, and neither can its copy, so the data in this directory may be that of any member. Repair the disk, or put \
-         one of the two files back. If they are lost, move all files away: the member then gets the data from the other \
-         members of --initial-cluster. If there are none, restore a backup"
-    )]
-    NoIdentity(DataDirError),
-    /// The member can't open its files without the other members.
-    #[error("{advice}")]
-    Waiting {
-        /// What it misses, and the choices.
-        advice: String,
-        /// See [`StartError::introduction`].
-        introduction: Option<Box<IntroduceResponse>>,
-    },
-    /// The only member of a cluster has lost its whole log.
-    #[error(
-        "{} is empty, but member {member:x} has had a log, and its cluster has no other member. If the log is on another \
-         disk, mount it and start again. If it is lost, restore a backup (`pintle ctl snapshot restore`), or go on \
-         without the last writes, which may have been acknowledged: `pintle ctl accept-loss {}`",
-        data_dir.join("log").display(),
-        data_dir.display()
-    )]
-    LostLog {
-        /// The data directory.
-        data_dir: PathBuf,
-        /// Member ID.
-        member: u64,
-    },
-    /// The only member of a cluster has neither its log nor any state.
-    #[error(
-        "{} has none of the data of member {member:x}, and its cluster has no other member. If log/, snapshots/ and \
-         state/ are on other disks, mount them and start again. If they are lost, restore a backup \
-         (`pintle ctl snapshot restore`). To start an EMPTY cluster instead, move the data directory away",
-        data_dir.display()
-    )]
-    LostData {
-        /// The data directory.
-        data_dir: PathBuf,
-        /// Member ID.
-        member: u64,
-    },
-    /// Damage has destroyed entries of the only member of a cluster.
-    #[error(
-        "this member has lost {loss}, and its cluster has no other member. Acknowledged writes may be among them. \
-         Restore a backup (`pintle ctl snapshot restore`), or go on without those writes: `pintle ctl accept-loss {}`",
-        data_dir.display()
-    )]
-    LostEntries {
-        /// The data directory.
-        data_dir: PathBuf,
-        /// The entries and the damage.
-        loss: String,
-        /// Whether the disk has returned an error, which may be temporary.
-        is_read_error: bool,
-    },
+    /// The member can't use its directory without the other members. Says what it has found, and the choices.
+    #[error("{0}")]
+    Waiting(String),
+    /// The log does not continue the state that can be read, but a later state may exist.
+    #[error("the state of this member can't be opened now ({0}); start it again when the cause has passed")]
+    StateUnavailable(String),
     /// The member was not added to the cluster.
     #[error(
         "no member of the cluster at --initial-cluster has the URLs of {0}; add it first: `pintle ctl member add`"
@@ -190,24 +141,6 @@ pub enum StartError {
     /// No member of the existing cluster responds.
     #[error("no member of the cluster at --initial-cluster responds: {0}")]
     NoResponse(String),
-    /// No other member has the snapshot that this one needs.
-    #[error(
-        "this member lost its state up to entry {needed}, and its log does not contain it{}; no other member hands \
-         out a snapshot: {why}; mount state/ and snapshots/ if they are on other disks; otherwise \
-         start the others or, if there are none, restore a backup into a \
-         new data directory (`pintle ctl snapshot restore`)",
-        store::OpenError::named(damaged)
-    )]
-    NoSnapshot {
-        /// Log index that the state has to reach.
-        needed: u64,
-        /// Local databases and snapshots that can't be used, with the reason.
-        damaged: Vec<String>,
-        /// Error of the last member that was asked.
-        why: String,
-        /// Whether there are other members.
-        has_others: bool,
-    },
     /// The cluster version is newer than this member supports.
     #[error(
         "the members of this cluster use cluster version {cluster}, but this member supports versions up to \
@@ -230,36 +163,20 @@ impl StartError {
     /// members start.
     pub fn is_permanent(&self) -> bool {
         match self {
+            StartError::Refused(refusal) => refusal.is_permanent(),
             StartError::DataDir(DataDirError::Foreign { .. })
-            | StartError::LostEntries { is_read_error: false, .. }
-            | StartError::Refused(_)
             | StartError::NotAMember(_)
             | StartError::Outdated { .. } => true,
             StartError::DataDir(_)
             | StartError::Log(_)
             | StartError::Store(_)
             | StartError::Consensus(_)
-            | StartError::LostLog { .. }
-            | StartError::LostData { .. }
-            | StartError::LostEntries { .. }
-            | StartError::Waiting { .. }
-            | StartError::NoIdentity(_)
+            | StartError::Waiting(_)
+            | StartError::StateUnavailable(_)
             | StartError::NotAdded(_)
             | StartError::NoResponse(_)
-            | StartError::NoSnapshot { .. }
             | StartError::Inconsistent(_) => false,
         }
-    }
-
-    /// Whether a repair needs other members that do not respond yet. The start should be repeated until they do.
-    pub fn awaits_other_members(&self) -> bool {
-        matches!(self, StartError::Waiting { .. } | StartError::NoSnapshot { has_others: true, .. })
-    }
-
-    /// What the surveys of other members must get from this one until it starts. Its state may have writes that the
-    /// others lack, and they may be waiting for its response in turn.
-    pub fn introduction(&self) -> Option<&IntroduceResponse> {
-        if let StartError::Waiting { introduction, .. } = self { introduction.as_deref() } else { None }
     }
 }
 
@@ -269,6 +186,10 @@ impl Node {
     /// # Errors
     /// [`StartError`]; no data is lost.
     pub async fn start(options: Options, transport: &dyn Transport) -> Result<Node, StartError> {
+        // A new directory would be in the way of the one that was moved or unmounted.
+        if options.is_restarted && !options.directory.exists() {
+            return Err(StartError::Waiting(super::recovery::advice_when_gone(&options.directory)));
+        }
         let directory = LocalDataDir::lock(&options.directory)?;
         Node::start_at(Arc::new(directory), options, transport).await
     }
@@ -300,9 +221,7 @@ impl Node {
         }
 
         let recovery = Recovery::new(Arc::clone(&data_dir), &options, transport)?;
-        recovery.identify().await?;
-        data_dir.guard_against_etcd();
-        let (log, store) = recovery.open().await?;
+        let (log, store) = recovery.start().await?;
         let identity = recovery.identity();
         let peers = transport.peers(identity.cluster, identity.member);
 

@@ -159,7 +159,7 @@ pub fn describe() {
     );
     describe_gauge!(
         "pintle_storage_in_doubt",
-        "Whether this member may have lost log entries or its data directory, and has not recovered yet."
+        "Whether this member runs outside Raft: it has no member ID yet, or its files are damaged or deleted."
     );
     describe_counter!("pintle_storage_scrubs_total", "Completed verifications of all files of this member.");
 

@@ -3,7 +3,6 @@
 use super::connection::{PeerConnection, TlsAdvice};
 use super::credentials::Credentials;
 use super::reachability::{Contact, Reachability};
-use super::responder::introduction_in;
 use super::traffic::{CountedTransport, PeerTraffic};
 use super::{
     ConfigError, HASH_TIMEOUT, HISTORY_TIMEOUT, INTRODUCE_TIMEOUT, MESSAGE_MAX, PeerTls, REQUEST_TIMEOUT,
@@ -88,7 +87,7 @@ impl raft::Transport for GrpcTransport {
 
             match timeout(INTRODUCE_TIMEOUT, client.introduce(wire::IntroduceRequest {})).await {
                 Ok(Ok(response)) => Ok(response.into_inner()),
-                Ok(Err(status)) => introduction_in(&status).ok_or_else(|| read_status(&status, self.advice)),
+                Ok(Err(status)) => Err(read_status(&status, self.advice)),
                 Err(_) => Err(PeerError::TimedOut),
             }
         })
@@ -374,22 +373,6 @@ impl Peer for GrpcPeer {
         Box::pin(async move {
             let response = self.client(&self.bulk_connection).await?.install_snapshot(request).await;
             self.record_result(response)
-        })
-    }
-
-    fn fetch_snapshot(
-        &self,
-        request: wire::FetchSnapshotRequest,
-    ) -> PeerFuture<'_, BoxStream<'static, Result<wire::SnapshotPart, PeerError>>> {
-        Box::pin(async move {
-            let mut client = self.client(&self.bulk_connection).await?;
-            let request = client.fetch_snapshot(self.credentials.with(request));
-
-            let parts = match timeout(REQUEST_TIMEOUT, request).await {
-                Ok(parts) => self.record_result(parts)?,
-                Err(_) => return Err(self.timed_out()),
-            };
-            Ok(parts.map(|part| part.map_err(|status| status::read(&status))).boxed())
         })
     }
 

@@ -167,17 +167,6 @@ impl Peer for InProcessPeer {
         Box::pin(self.ask(async move |node| node.install_snapshot_for_peer(requests).await))
     }
 
-    fn fetch_snapshot(
-        &self,
-        request: wire::FetchSnapshotRequest,
-    ) -> PeerFuture<'_, BoxStream<'static, Result<wire::SnapshotPart, PeerError>>> {
-        Box::pin(async move {
-            let node = self.transport.reach(self.from, self.to)?;
-            let parts = node.snapshot_for_peer(&request).await?;
-            Ok(self.while_reached(parts).map(Ok).boxed())
-        })
-    }
-
     fn read_index(&self, request: wire::ReadIndexRequest) -> PeerFuture<'_, wire::ReadIndexResponse> {
         Box::pin(self.ask(async move |node| node.read_index_for_peer(request).await))
     }

@@ -3,7 +3,6 @@
 //! ```text
 //! client         implements raft::Peers with gRPC requests
 //! server         serves them with a Node
-//! responder      rejects them until the member has started
 //! credentials    identifies and checks sender and recipient
 //! status         errors as gRPC status
 //! reachability   logs members that become unreachable
@@ -20,7 +19,6 @@ mod connection;
 mod credentials;
 mod in_process;
 mod reachability;
-mod responder;
 mod server;
 mod status;
 mod traffic;
@@ -28,7 +26,7 @@ mod traffic;
 pub use client::GrpcTransport;
 pub use in_process::InProcessTransport;
 pub use pintle_storage::dial::{ConfigError, TlsFiles as PeerTls};
-pub use responder::Responder;
+pub use server::routes;
 
 use std::time::Duration;
 

@@ -12,19 +12,18 @@ use pintle_wire::pintle::peer::peer_server::{Peer, PeerServer};
 use pintle_wire::pintle::raft::Vote;
 use std::sync::Arc;
 use tonic::metadata::MetadataMap;
+use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
-/// The gRPC service of a running member.
-pub(super) type RunningService = CountedService<PeerServer<PeerService>>;
-
-pub(super) fn service(node: Node) -> RunningService {
+/// Returns the services to serve on the peer URLs.
+pub fn routes(node: Node) -> Routes {
     let service = PeerServer::new(PeerService { access: Arc::new(PeerAccess::new(node.clone())) })
         .max_decoding_message_size(MESSAGE_MAX)
         .max_encoding_message_size(RESPONSE_MAX);
-    CountedService::new(service, node)
+    Routes::new(CountedService::new(service, node))
 }
 
-pub(super) struct PeerService {
+struct PeerService {
     access: Arc<PeerAccess>,
 }
 
@@ -108,7 +107,6 @@ fn respond<T>(result: Result<T, PeerError>) -> Result<Response<T>, Status> {
 #[async_trait]
 impl Peer for PeerService {
     type AppendStream = BoxStream<'static, Result<wire::AppendResponse, Status>>;
-    type FetchSnapshotStream = BoxStream<'static, Result<wire::SnapshotPart, Status>>;
     type ReadIndexStream = BoxStream<'static, Result<wire::ReadIndexResponse, Status>>;
 
     async fn introduce(
@@ -159,15 +157,6 @@ impl Peer for PeerService {
     ) -> Result<Response<wire::InstallSnapshotResponse>, Status> {
         let requests = self.admit_stream(request, |request| request.vote.as_ref()).await?;
         respond(self.node().install_snapshot_for_peer(requests).await)
-    }
-
-    async fn fetch_snapshot(
-        &self,
-        request: Request<wire::FetchSnapshotRequest>,
-    ) -> Result<Response<Self::FetchSnapshotStream>, Status> {
-        let request = self.admit(request).await?;
-        let parts = self.node().snapshot_for_peer(&request).await.map_err(status::status)?;
-        Ok(Response::new(parts.map(Ok).boxed()))
     }
 
     async fn read_index(

@@ -91,7 +91,7 @@ pub(super) fn read_membership(membership: wire::Membership) -> io::Result<Member
 
 /// Converts a member for the log and for messages.
 pub(crate) fn wire_member(id: u64, member: &Member) -> wire::Member {
-    let Member { name, peer_urls, client_urls, max_cluster_version, corrupt, joins_as_voter } =
+    let Member { name, peer_urls, client_urls, max_cluster_version, corrupt, joins_as_voter, claimant } =
         member.clone();
     wire::Member {
         id,
@@ -101,6 +101,7 @@ pub(crate) fn wire_member(id: u64, member: &Member) -> wire::Member {
         understands: max_cluster_version,
         corrupt,
         joins_as_voter,
+        claimant,
     }
 }
 
@@ -114,8 +115,9 @@ pub(crate) fn read_member(member: wire::Member) -> Member {
         understands: max_cluster_version,
         corrupt,
         joins_as_voter,
+        claimant,
     } = member;
-    Member { name, peer_urls, client_urls, max_cluster_version, corrupt, joins_as_voter }
+    Member { name, peer_urls, client_urls, max_cluster_version, corrupt, joins_as_voter, claimant }
 }
 
 pub(super) fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -136,6 +138,7 @@ mod tests {
             max_cluster_version: 7,
             corrupt: true,
             joins_as_voter: true,
+            claimant: 5,
         };
         let nodes = BTreeMap::from([(1, member.clone()), (2, member.clone()), (9, member)]);
         let membership = Membership::new(vec![BTreeSet::from([1]), BTreeSet::from([1, 2])], nodes).unwrap();

@@ -129,9 +129,7 @@ impl Consensus {
         disk_quota: DiskQuota,
     ) -> Result<Consensus, ConsensusError> {
         let purged = log.state().purged.map(|purged| purged.index);
-        let applier = Applier::new(Arc::clone(&store), purged);
-        let applier = applier.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
-        let applied = applier.applied();
+        store.follow_log(log.synced());
 
         let config = Arc::new(config(timeouts)?);
         let pre_votes = Arc::new(PreVotes::default());
@@ -150,6 +148,9 @@ impl Consensus {
         let log_store = LogStore::new(id, log, store.applied(), Arc::clone(&term_nonces));
         let log_store = log_store.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
         let position = log_store.position();
+        let applier = Applier::new(Arc::clone(&store), log_store.snapshot_logger(), purged);
+        let applier = applier.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
+        let applied = applier.applied();
         let raft = Raft::new(id, config, network, log_store, applier).await;
         let raft = raft.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
 

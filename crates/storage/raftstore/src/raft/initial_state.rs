@@ -59,11 +59,3 @@ pub(crate) fn members(membership: Bytes) -> io::Result<BTreeMap<u64, Member>> {
     let membership = decode_membership(membership)?;
     Ok(membership.nodes().map(|(id, member)| (*id, member.clone())).collect())
 }
-
-/// Decodes the voters of a stored membership: one set, or two during a joint consensus.
-///
-/// # Errors
-/// If the bytes are not a valid membership.
-pub(crate) fn voter_sets(membership: Bytes) -> io::Result<Vec<BTreeSet<u64>>> {
-    Ok(decode_membership(membership)?.get_joint_config().clone())
-}

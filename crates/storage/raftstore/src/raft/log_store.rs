@@ -3,19 +3,20 @@
 use super::codec::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id};
 use super::log_identity::LogIdentity;
 use super::log_position::{LogPosition, SharedPosition};
-use super::salvage::read_id;
+use super::continuation::read_id;
 use super::state_machine::entry_id;
 use super::term_nonces::TermNonces;
 use super::types::{Config, Entry, LogId, Vote};
 use crate::executor;
-use crate::log::{self, EntryId, Log, LogError, LogReader, Purged};
+use crate::log::{self, Backlog, EntryId, Log, LogError, LogReader, Purged};
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
+use parking_lot::Mutex;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tokio::sync::oneshot;
 
 /// Maximum size in bytes of the entries in one message to a peer, and of one read from the log. One entry is always
@@ -27,7 +28,8 @@ const READ_MAX: usize = 8 << 20;
 pub(super) struct LogStore {
     member: u64,
     identity: LogIdentity,
-    log: Log,
+    log: Arc<Mutex<Log>>,
+    backlog: Arc<Backlog>,
     position: SharedPosition,
     term_nonces: Arc<TermNonces>,
 }
@@ -56,12 +58,36 @@ impl LogStore {
 
         let position = LogPosition { term, last, flushed: last, committed };
         let identity = LogIdentity::of(log.state().vote)?;
-        Ok(LogStore { member, identity, log, position: Arc::new(position.into()), term_nonces })
+        let backlog = Arc::clone(log.backlog());
+        let log = Arc::new(Mutex::new(log));
+        Ok(LogStore { member, identity, log, backlog, position: Arc::new(position.into()), term_nonces })
+    }
+
+    pub(super) fn snapshot_logger(&self) -> SnapshotLogger {
+        SnapshotLogger(Arc::downgrade(&self.log))
     }
 
     /// The position in the log, as it changes.
     pub(super) fn position(&self) -> SharedPosition {
         Arc::clone(&self.position)
+    }
+}
+
+/// Records a received snapshot in the log before the snapshot is installed. openraft purges the log only afterwards, so
+/// a crash would leave a state that is ahead of the log. It does not keep the log open.
+#[derive(Clone, Debug)]
+pub(super) struct SnapshotLogger(Weak<Mutex<Log>>);
+
+impl SnapshotLogger {
+    /// Makes the log begin after the `last` entry of the snapshot, durably.
+    pub(super) async fn begin_after(&self, last: LogId) -> io::Result<()> {
+        let log = || self.0.upgrade().ok_or_else(|| io::Error::other(LogError::Closed));
+        let backlog = Arc::clone(log()?.lock().backlog());
+        backlog.wait_for_capacity().await;
+
+        let (callback, wait) = durable();
+        log()?.lock().purge(Purged { index: last.index, id: encode_log_id(&last) }, callback);
+        wait.await
     }
 }
 
@@ -122,11 +148,12 @@ impl RaftLogStorage<Config> for LogStore {
     type LogReader = LogStoreReader;
 
     async fn get_log_state(&mut self) -> Result<LogState<Config>, io::Error> {
-        let purged = self.log.state().purged.map(|purged| decode_log_id(purged.id)).transpose()?;
+        let purged = self.log.lock().state().purged.map(|purged| decode_log_id(purged.id)).transpose()?;
 
-        let last = match self.log.range() {
+        let range = self.log.lock().range();
+        let last = match range {
             Some((_, last)) => {
-                let mut read = self.log.reader().read(last..last + 1, READ_MAX)?;
+                let mut read = self.log.lock().reader().read(last..last + 1, READ_MAX)?;
                 let entry =
                     read.pop().ok_or_else(|| io::Error::other("the last entry is missing in the log"))?;
                 Some(decode_entry(entry.payload)?.log_id())
@@ -137,17 +164,17 @@ impl RaftLogStorage<Config> for LogStore {
     }
 
     async fn get_log_reader(&mut self) -> LogStoreReader {
-        LogStoreReader { reader: self.log.reader() }
+        LogStoreReader { reader: self.log.lock().reader() }
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let (callback, wait) = durable();
-        self.log.backlog().wait_for_capacity().await;
+        self.backlog.wait_for_capacity().await;
         self.position.lock().vote(vote.leader_id.term)?;
         if vote.committed && vote.leader_id.voted_for == self.member {
             self.term_nonces.draw(vote.leader_id.term);
         }
-        self.log.save_vote(self.identity.append_to(&self.term_nonces.save_with(vote)), callback);
+        self.log.lock().save_vote(self.identity.append_to(&self.term_nonces.save_with(vote)), callback);
         // A vote must be durable before it is sent, or this member could vote twice in a term after a crash.
         wait.await
     }
@@ -156,13 +183,13 @@ impl RaftLogStorage<Config> for LogStore {
         // It need not be durable at once: a member that has lost its commit index learns it from the leader again.
         if let Some(committed) = committed {
             self.position.lock().commit(entry_id(&committed))?;
-            self.log.save_committed(encode_log_id(&committed));
+            self.log.lock().save_committed(encode_log_id(&committed));
         }
         Ok(())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        self.log.state().committed.map(decode_log_id).transpose()
+        self.log.lock().state().committed.map(decode_log_id).transpose()
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Config>) -> Result<(), io::Error>
@@ -171,9 +198,8 @@ impl RaftLogStorage<Config> for LogStore {
         I::IntoIter: OptionalSend,
     {
         // They normally arrive with a new vote. After an upgrade, this member may have stored that vote without them.
-        if self.term_nonces.are_unsaved()
-            && let Some(vote) = self.log.state().vote
-        {
+        let vote = self.term_nonces.are_unsaved().then(|| self.log.lock().state().vote).flatten();
+        if let Some(vote) = vote {
             self.save_vote(&decode_vote(vote)?).await?;
         }
 
@@ -193,16 +219,16 @@ impl RaftLogStorage<Config> for LogStore {
             callback.io_completed(outcome.map_err(io::Error::other));
         });
 
-        self.log.backlog().wait_for_capacity().await;
-        self.log.append(entries, on_durable);
+        self.backlog.wait_for_capacity().await;
+        self.log.lock().append(entries, on_durable);
         Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
         let (callback, wait) = durable();
-        self.log.backlog().wait_for_capacity().await;
+        self.backlog.wait_for_capacity().await;
         self.position.lock().truncate_after(last.as_ref().map(entry_id).unwrap_or_default())?;
-        self.log.truncate(last.map_or(0, |last| last.index + 1), callback);
+        self.log.lock().truncate(last.map_or(0, |last| last.index + 1), callback);
         wait.await
     }
 
@@ -215,9 +241,9 @@ impl RaftLogStorage<Config> for LogStore {
             }
         });
 
-        self.log.backlog().wait_for_capacity().await;
+        self.backlog.wait_for_capacity().await;
         self.position.lock().commit(entry_id(&id))?;
-        self.log.purge(Purged { index: id.index, id: encode_log_id(&id) }, callback);
+        self.log.lock().purge(Purged { index: id.index, id: encode_log_id(&id) }, callback);
         Ok(())
     }
 }

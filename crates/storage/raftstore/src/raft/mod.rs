@@ -8,8 +8,8 @@
 //! ```
 
 mod codec;
-mod conflict;
 mod consensus;
+mod continuation;
 mod disk_quota;
 mod initial_state;
 mod leader_contact;
@@ -25,7 +25,7 @@ mod peers;
 mod pre_votes;
 mod proposal_queue;
 mod role_changes;
-mod salvage;
+mod replay;
 mod snapshot_receiver;
 mod snapshot_sender;
 mod state_machine;
@@ -33,18 +33,16 @@ mod term_nonces;
 mod types;
 
 pub(crate) use codec::{read_member, wire_member};
-pub(crate) use conflict::drop_conflicting_entries;
+pub(crate) use continuation::{Gap, begin_after_state, find_gap, latest_vote, logged_state, state_after};
 pub use consensus::{
     Consensus, ConsensusError, DiskStall, Leadership, LogFault, MemberStatus, Progress, RaftTimeouts,
 };
 pub use disk_quota::{DiskQuota, ReservedSpace};
-pub(crate) use initial_state::{InitialRaftState, members, voter_sets};
+pub(crate) use initial_state::{InitialRaftState, members};
 pub use leader_contact::Lag;
 pub(crate) use lockstep_stream::{LockstepStream, lockstep_requests};
 pub(crate) use log_identity::are_of_one_log;
 pub use log_position::LogPosition;
 pub use peers::{Peer, PeerError, PeerFuture, Peers, Rejection, Transport};
-pub use salvage::Doubt;
-pub(crate) use salvage::{Salvage, entries_after, latest_vote, required_state, salvage, state_after};
-pub use snapshot_sender::snapshot_parts;
+pub(crate) use replay::replay_intact_entries;
 pub use types::Member;

@@ -5,10 +5,10 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use pintle_wire::pintle::history;
 use pintle_wire::pintle::peer::{
-    AppendRequest, AppendResponse, ChangeMembershipRequest, ChangeMembershipResponse, FetchSnapshotRequest,
+    AppendRequest, AppendResponse, ChangeMembershipRequest, ChangeMembershipResponse,
     HashRequest, HashResponse, InstallSnapshotRequest, InstallSnapshotResponse, IntroduceResponse,
     KeepAliveRequest, KeepAliveResponse, LeadRequest, LeadResponse, MembersResponse, ProposeRequest,
-    ProposeResponse, ReadIndexRequest, ReadIndexResponse, SnapshotPart, TimeToLiveRequest,
+    ProposeResponse, ReadIndexRequest, ReadIndexResponse, TimeToLiveRequest,
     TimeToLiveResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use std::fmt::Debug;
@@ -59,7 +59,7 @@ pub enum Rejection {
 
 /// Creates the connections of a member. A member that does not know its ID yet can only introduce itself.
 pub trait Transport: Debug + Send + Sync {
-    /// Asks the member at one of `urls` for the members of its cluster. A member that waits for its log responds only to this.
+    /// Asks the member at one of `urls` for the members of its cluster.
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, IntroduceResponse>;
     /// Connections of a member with this ID to all others in the cluster.
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers>;
@@ -98,11 +98,6 @@ pub trait Peer: Debug + Send + Sync + 'static {
         &self,
         requests: BoxStream<'static, InstallSnapshotRequest>,
     ) -> PeerFuture<'_, InstallSnapshotResponse>;
-    /// Requests the newest snapshot.
-    fn fetch_snapshot(
-        &self,
-        request: FetchSnapshotRequest,
-    ) -> PeerFuture<'_, BoxStream<'static, Result<SnapshotPart, PeerError>>>;
     /// Requests the read index from the leader.
     fn read_index(&self, request: ReadIndexRequest) -> PeerFuture<'_, ReadIndexResponse>;
     /// Forwards a proposal to the leader.

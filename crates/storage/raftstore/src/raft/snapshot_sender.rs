@@ -86,15 +86,6 @@ pub(super) fn read_head(head: SnapshotHead) -> io::Result<Head> {
     Ok(Head { last: entry_id(&last), membership, bytes: head.bytes })
 }
 
-/// Returns the description of a snapshot and its content from `offset`, as messages.
-///
-/// # Errors
-/// If the membership can't be read.
-pub fn snapshot_parts(file: SnapshotFile, offset: u64) -> io::Result<BoxStream<'static, SnapshotPart>> {
-    let first = SnapshotPart { head: Some(head(&file)?), ..SnapshotPart::default() };
-    Ok(stream::iter([first]).chain(parts(file, offset)).boxed())
-}
-
 /// Returns the content of the file from `offset`. The stream ends early if the file can't be read; the receiver notices
 /// that parts are missing.
 pub(super) fn parts(file: SnapshotFile, offset: u64) -> BoxStream<'static, SnapshotPart> {

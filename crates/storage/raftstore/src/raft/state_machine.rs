@@ -2,6 +2,7 @@
 
 use super::codec::{decode_membership, encode_membership};
 use super::log_position::broken;
+use super::log_store::SnapshotLogger;
 use super::types::{Config, Entry, LogId, Snapshot, SnapshotData, SnapshotMeta, StoredMembership};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
@@ -26,6 +27,7 @@ const APPLY_BYTES_MAX: usize = 1 << 20;
 #[derive(Clone, Debug)]
 pub(super) struct Applier {
     store: Arc<Store>,
+    log: SnapshotLogger,
     /// Index of the last applied entry.
     applied: watch::Sender<u64>,
     /// Stands in for the snapshot if none reached the beginning of the log at the start. openraft would insist on a new
@@ -35,7 +37,7 @@ pub(super) struct Applier {
 
 impl Applier {
     /// Creates the adapter of `store`, whose log is `purged` up to this index.
-    pub(super) fn new(store: Arc<Store>, purged: Option<u64>) -> io::Result<Applier> {
+    pub(super) fn new(store: Arc<Store>, log: SnapshotLogger, purged: Option<u64>) -> io::Result<Applier> {
         let missing_snapshot = if store.newest_snapshot().map(|file| file.entry_id.index) < purged {
             let last_log_id = store.applied().map(log_id);
             Some(SnapshotMeta { last_log_id, last_membership: stored_membership(store.membership())? })
@@ -44,7 +46,7 @@ impl Applier {
         };
 
         let applied = store.applied().map_or(0, |entry_id| entry_id.index);
-        Ok(Applier { store, applied: watch::Sender::new(applied), missing_snapshot })
+        Ok(Applier { store, log, applied: watch::Sender::new(applied), missing_snapshot })
     }
 
     fn current_snapshot(&self) -> io::Result<Option<Snapshot>> {
@@ -91,6 +93,7 @@ impl Applier {
 
     async fn apply_batch_with_capacity(&self, entries: Vec<EntryResponder<Config>>) -> io::Result<()> {
         if !self.store.has_capacity() {
+            executor::wait_for(Device::Log).await;
             executor::wait_for(Device::State).await;
             let store = Arc::clone(&self.store);
             blocking(move || store.wait_for_capacity().map_err(io::Error::other)).await?;
@@ -173,6 +176,10 @@ impl RaftStateMachine<Config> for Applier {
         executor::wait_for(Device::Snapshots).await;
         executor::wait_for(Device::State).await;
 
+        file.retain();
+        self.log.begin_after(log_id(file.entry_id)).await?;
+        CrashPoint::SnapshotInstallBegun.reach();
+
         let store = Arc::clone(&self.store);
         blocking(move || store.install(&file).map_err(io::Error::other)).await?;
         self.note_applied();
@@ -217,7 +224,7 @@ fn stored_membership(membership: Option<(EntryId, bytes::Bytes)>) -> io::Result<
     }
 }
 
-fn committed_entry(entry: Entry, is_awaited: bool) -> CommittedEntry {
+pub(super) fn committed_entry(entry: Entry, is_awaited: bool) -> CommittedEntry {
     let entry_id = entry_id(&entry.log_id());
     let content = match entry.payload {
         EntryPayload::Blank => EntryContent::Blank,

@@ -72,6 +72,15 @@ pub struct Member {
     pub corrupt: bool,
     /// Whether it was added as a voter. It starts as a learner, and the leader promotes it when it has caught up.
     pub joins_as_voter: bool,
+    /// The random number of the directory that has claimed its ID. 0 before the claim, and again once it has started.
+    pub claimant: u64,
+}
+
+impl Member {
+    /// Whether some directory has, or has had, the ID of this member.
+    pub fn is_used(&self) -> bool {
+        self.max_cluster_version != 0 || !self.client_urls.is_empty()
+    }
 }
 
 /// Point in time, as openraft reports it.

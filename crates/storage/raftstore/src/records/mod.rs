@@ -37,13 +37,15 @@ use crate::disk::{Disk, DiskError};
 use crate::executor::{self, Device};
 use crate::histograms::STATE_WRITE;
 use crate::key_index::{Change, ChangeId, LeaseRecord, SizedChange};
+use crate::log::{EntryId, SyncedEntries};
 use block_index::BlockIndex;
 use cache::Cache;
 use history::RecentRevisions;
 use metadata::DiskMetadata;
 use parking_lot::{Mutex, RwLock};
 use queue::{Item, Queue, QueueBounds};
-use std::sync::Arc;
+use std::io;
+use std::sync::{Arc, OnceLock};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use writer::{Driver, Writer};
@@ -76,6 +78,16 @@ struct Shared {
     /// The record of the last read that has failed or found nothing, until its block is verified.
     failed_read: Mutex<Option<ChangeId>>,
     counters: Arc<Counters>,
+    /// The log that has to sync each entry before the database gets it.
+    log: OnceLock<Arc<SyncedEntries>>,
+}
+
+impl Shared {
+    /// Blocks until the log has synced the `applied` entry.
+    fn wait_for_log(&self, applied: Option<EntryId>) -> Result<(), DiskError> {
+        let Some((log, applied)) = self.log.get().zip(applied) else { return Ok(()) };
+        log.wait_for(applied.index).map_err(|error| DiskError::system("can't be written", error.to_string()))
+    }
 }
 
 /// Loaded state without the records: metadata and leases.
@@ -119,6 +131,7 @@ impl Records {
             cache: Mutex::new(Cache::new(cached_bytes)),
             queue: Queue::new(QueueBounds { unwritten_bytes, write_bytes, write_after }),
             failed_read: Mutex::default(),
+            log: OnceLock::new(),
             counters,
         });
 
@@ -152,6 +165,16 @@ impl Records {
         self.shared.queue.push(Item::Applied { metadata, changes, leases });
     }
 
+    /// Keeps the entries that are pushed from now on off the disk until this log has synced them.
+    pub(crate) fn follow_log(&self, log: &Arc<SyncedEntries>) {
+        self.shared.log.get_or_init(|| Arc::clone(log));
+    }
+
+    /// Blocks until the log has synced the `applied` entry.
+    pub(crate) fn wait_for_log(&self, applied: Option<EntryId>) -> Result<(), DiskError> {
+        self.shared.wait_for_log(applied)
+    }
+
     /// Removes compacted records.
     pub(crate) fn clear(&self, records: Vec<SizedChange>) {
         self.shared.queue.push(Item::Cleared(records));
@@ -168,7 +191,7 @@ impl Records {
     /// The error that stopped the writer.
     pub(crate) fn wait_for_capacity(&self) -> Result<(), DiskError> {
         // The only thread of a simulation can't wait here. The applier waits before its next batch.
-        if executor::is_hung(Device::State) {
+        if executor::is_hung(Device::State) || executor::is_hung(Device::Log) {
             return Ok(());
         }
 
@@ -199,6 +222,11 @@ impl Records {
     /// Size on disk in bytes.
     pub(crate) fn size(&self) -> Result<u64, DiskError> {
         self.shared.disk.size()
+    }
+
+    /// Whether somebody has deleted a file of the database.
+    pub(crate) fn has_deleted_files(&self) -> io::Result<bool> {
+        self.shared.disk.has_deleted_files()
     }
 
     /// Whether the state is only in memory, and lost when the process ends.

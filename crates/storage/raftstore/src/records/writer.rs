@@ -150,6 +150,7 @@ impl Writer {
         counters.written_bytes.fetch_add(packer.bytes as u64, Ordering::Relaxed);
         counters.written_batches.fetch_add(1, Ordering::Relaxed);
 
+        self.shared.wait_for_log(self.metadata.applied)?;
         self.shared.disk.write(packer.batch)?;
         self.publish(packer.blocks, outcome, &all_cleared);
         Ok(())
@@ -299,6 +300,7 @@ impl Driver {
             loop {
                 tokio::time::sleep(write_after + executor::latency()).await;
                 executor::wait_for(Device::State).await;
+                executor::wait_for(Device::Log).await;
                 task_writer.lock().write_all();
             }
         });

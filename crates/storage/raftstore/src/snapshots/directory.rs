@@ -21,22 +21,18 @@ const ASIDE: &str = "damaged";
 /// Suffix of incomplete files. They are removed at the next start.
 pub(super) const UNFINISHED: &str = ".unfinished";
 
-/// Lists the snapshots, newest first, without verifying them. Removes incomplete files.
-pub(crate) fn names(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
-    let mut found: Vec<(u64, u64, String)> = Vec::new();
-    for name in list(files)? {
-        if let Some(entry_id) = entry_id(&name) {
-            found.push((entry_id.index, entry_id.term, name));
-        } else if name.ends_with(UNFINISHED) {
-            files.remove(&name).map_err(|source| SnapshotError::Io { file: name, source })?;
-        }
-    }
-
-    found.sort_unstable_by(|a, b| b.cmp(a));
-    Ok(found.into_iter().map(|(_, _, name)| name).collect())
+/// Lists the files that have no final name yet: those that were being written or received.
+pub(crate) fn unfinished_names(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
+    Ok(list(files)?.into_iter().filter(|name| name.ends_with(UNFINISHED)).collect())
 }
 
-/// Lists the snapshots, newest first, and leaves incomplete files alone.
+/// Removes the files that have no final name.
+pub(crate) fn remove_unfinished(files: &dyn Files) -> Result<(), SnapshotError> {
+    let remove = |name: String| files.remove(&name).map_err(|source| SnapshotError::Io { file: name, source });
+    unfinished_names(files)?.into_iter().try_for_each(remove)
+}
+
+/// Lists the snapshots, newest first, without verifying them.
 pub(crate) fn complete_names(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
     Ok(names_of_all(files)?.into_iter().map(|(_, name)| name).collect())
 }
@@ -142,7 +138,7 @@ fn finish(files: &dyn Files, unfinished: &str) -> Result<SnapshotFile, SnapshotE
 }
 
 /// Gives a verified file its final name.
-pub(super) fn rename(files: &dyn Files, from: &str, entry_id: EntryId) -> Result<String, SnapshotError> {
+pub(crate) fn rename(files: &dyn Files, from: &str, entry_id: EntryId) -> Result<String, SnapshotError> {
     let name = name(entry_id);
     files.rename(from, &name).map_err(|source| SnapshotError::Io { file: name.clone(), source })?;
     Ok(name)
@@ -243,7 +239,7 @@ fn name(entry_id: EntryId) -> String {
 }
 
 /// The last entry of the snapshot with this file name.
-pub(crate) fn entry_id(name: &str) -> Option<EntryId> {
+fn entry_id(name: &str) -> Option<EntryId> {
     let (index, term) = name.strip_suffix(SUFFIX)?.split_once('-')?;
     let number = |digits: &str| if digits.len() == 16 { u64::from_str_radix(digits, 16).ok() } else { None };
     Some(EntryId { term: number(term)?, index: number(index)? })

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! write:    temporary file > sync > read back, verify > rename > sync the directory > remove all but the newest two
-//! receive:  the same with data from another member, but it is renamed only when it is installed
+//! receive:  temporary file > sync > verify > record it in the log > rename > install; a start completes the last two
 //! ```
 //!
 //! A file with its final name was complete when it was renamed. It is verified again before it is used.
@@ -15,7 +15,7 @@ mod receive;
 
 pub use directory::verify;
 pub(crate) use directory::{
-    complete_names, entry_id, names, older, read_header, remove_damaged, set_aside, sync_and_prune,
+    complete_names, older, read_header, remove_damaged, remove_unfinished, rename, set_aside, sync_and_prune, unfinished_names,
     verify_part, write,
 };
 pub(crate) use format::{MAGIC, Sink, SnapshotHeader, SnapshotWriter};
@@ -152,8 +152,20 @@ impl SnapshotFile {
         self.visit(|_| Ok(()), &mut |_| Ok::<(), SnapshotError>(())).map(|_| ())
     }
 
-    /// Gives a received snapshot its final name and makes that durable. From then on a start may use it. Does nothing
-    /// for a snapshot that has its final name already.
+    /// Keeps the file of a received snapshot when this value is dropped, because the log is about to rely on it.
+    pub(crate) fn retain(&self) {
+        if let Some(temporary) = &self.temporary {
+            temporary.retain();
+        }
+    }
+
+    /// Whether the file has no links left.
+    pub(crate) fn is_deleted(&self) -> io::Result<bool> {
+        self.file.is_deleted()
+    }
+
+    /// Gives a received snapshot its final name and makes that durable. Does nothing for a snapshot that has its final
+    /// name already.
     ///
     /// # Errors
     /// [`SnapshotError::Io`].

@@ -1,5 +1,5 @@
-//! Receiving a snapshot from another member. The file keeps a temporary name until the snapshot is installed, so that
-//! no start uses it before.
+//! Receiving a snapshot from another member. The file keeps a temporary name until the snapshot is installed. A start
+//! uses such a file only if the log begins after it.
 
 use super::directory::{self, UNFINISHED};
 use super::{SnapshotError, SnapshotFile, read};
@@ -22,18 +22,16 @@ pub struct IncomingSnapshot {
     version_checked: bool,
 }
 
-/// A file that is removed on drop unless it got its final name.
+/// A file that is removed on drop unless it is retained.
 #[derive(Debug)]
 pub(super) struct TemporaryFile {
     directory: Arc<dyn Files>,
     name: String,
-    renamed: AtomicBool,
+    is_retained: AtomicBool,
 }
 
 impl IncomingSnapshot {
     /// Begins to receive a snapshot into `directory`, see [`Options::snapshots`](crate::store::Options).
-    /// Needs no [`Store`](crate::store::Store), so a member that can't start without a snapshot can receive
-    /// one.
     ///
     /// # Errors
     /// [`SnapshotError::Io`].
@@ -42,7 +40,7 @@ impl IncomingSnapshot {
         let name = format!("received-{number:016x}{UNFINISHED}");
 
         let file = directory::create(&*directory, &name)?;
-        let temporary = TemporaryFile { directory, name, renamed: AtomicBool::new(false) };
+        let temporary = TemporaryFile { directory, name, is_retained: AtomicBool::new(false) };
         Ok(IncomingSnapshot { temporary, file, received: 0, version_checked: false })
     }
 
@@ -80,18 +78,10 @@ impl IncomingSnapshot {
     /// [`SnapshotError`]; the file is removed.
     pub fn verify(self) -> Result<SnapshotFile, SnapshotError> {
         self.file.sync().map_err(|source| self.io(source))?;
+        self.temporary.directory.sync().map_err(|source| self.io(source))?;
         let verified = directory::verify(&*self.temporary.directory, &self.temporary.name)?;
         CrashPoint::SnapshotReceived.reach();
         Ok(SnapshotFile { temporary: Some(Arc::new(self.temporary)), ..verified })
-    }
-
-    /// Like [`IncomingSnapshot::verify`], but also gives the snapshot its final name, durably. Only for a member that
-    /// has not started yet: a running one must call [`Store::install`](crate::store::Store::install).
-    ///
-    /// # Errors
-    /// [`SnapshotError`]; the file is removed.
-    pub fn finish(self) -> Result<SnapshotFile, SnapshotError> {
-        self.verify()?.keep()
     }
 
     fn io(&self, source: std::io::Error) -> SnapshotError {
@@ -103,8 +93,12 @@ impl TemporaryFile {
     /// Gives the file of `snapshot` its final name.
     pub(super) fn rename(&self, snapshot: &SnapshotFile) -> Result<String, SnapshotError> {
         let name = directory::rename(&*self.directory, &self.name, snapshot.entry_id)?;
-        self.renamed.store(true, Ordering::Release);
+        self.retain();
         Ok(name)
+    }
+
+    pub(super) fn retain(&self) {
+        self.is_retained.store(true, Ordering::Release);
     }
 
     /// Makes the final name durable and removes old snapshots.
@@ -115,7 +109,7 @@ impl TemporaryFile {
 
 impl Drop for TemporaryFile {
     fn drop(&mut self) {
-        if !self.renamed.load(Ordering::Acquire)
+        if !self.is_retained.load(Ordering::Acquire)
             && let Err(error) = self.directory.remove(&self.name)
         {
             tracing::debug!(%error, file = self.name, "can't remove a partial snapshot; the next start removes it");

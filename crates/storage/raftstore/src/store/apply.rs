@@ -84,6 +84,9 @@ impl Drop for PanicGuard<'_> {
 
 fn apply_all(shared: &Shared, batch: EntryBatch) -> Result<BatchOutcome, ApplyError> {
     let records = Arc::clone(&shared.state.read().records);
+    if let Some(log) = shared.log.get() {
+        records.follow_log(log);
+    }
     let mut outcome =
         BatchOutcome { replies: Vec::with_capacity(batch.entries.len()), ..BatchOutcome::default() };
     shared.counters.applied_entries.fetch_add(batch.entries.len() as u64, Ordering::Relaxed);

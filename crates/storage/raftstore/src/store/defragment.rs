@@ -301,6 +301,8 @@ impl Copy<'_> {
             (inner.metadata(), inner.leases())
         };
 
+        self.records.wait_for_log(metadata.applied)?;
+
         let limits = shared.options.memory_limits.limits();
         let records = self.fill.complete(metadata, &leases, limits, Arc::clone(&shared.counters))?;
 

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Invariants: after a start, the state is that of one applied log entry, and the log continues from it. All data on
-//! disk was verified. After an entry could not be applied, all requests fail.
+//! disk was verified. No file has an entry that the log has not synced. After an entry could not be applied, all requests fail.
 //!
 //! Leases are part of the state, but their deadlines are known only to the leader.
 
@@ -29,6 +29,8 @@ mod tokens;
 pub use apply::{CommittedEntry, EntryBatch};
 pub use defragment::DefragmentError;
 pub(crate) use disk_space::exhausted_below;
+pub use open::FoundState;
+pub(crate) use open::UnusableDatabase;
 pub use scan::Scan;
 
 use crate::compression::Compression;
@@ -36,7 +38,7 @@ use crate::counters::Counters;
 use crate::disk::{DiskError, Volume};
 use crate::files::Files;
 use crate::key_index::{Damaged, LeaseRecord};
-use crate::log::EntryId;
+use crate::log::{EntryId, SyncedEntries};
 use crate::records::{RecordLimits, Records};
 use crate::snapshots::{SnapshotError, SnapshotFile};
 use crate::state_machine::{CommandError, CommandResponse, GrantedLease, Lease, State};
@@ -44,7 +46,7 @@ use crate::watch::{WatchOptions, Watcher};
 use bytes::Bytes;
 use compaction_gc::CompactionGc;
 use parking_lot::Mutex;
-use shared::Shared;
+use shared::{Shared, StoreState};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -107,19 +109,6 @@ pub struct MemoryLimits {
 /// Error of [`Store::open`].
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Neither the state database nor a snapshot reaches the beginning of the log. A snapshot from another member is
-    /// needed.
-    #[error(
-        "this member has no state up to entry {needed}, where its log begins{}; it needs a snapshot from another \
-         member",
-        OpenError::named(damaged)
-    )]
-    NeedsSnapshot {
-        /// Log index that the state has to reach.
-        needed: u64,
-        /// Databases and snapshots that can't be used, with the reason.
-        damaged: Vec<String>,
-    },
     /// I/O error of the state database.
     #[error(transparent)]
     Disk(#[from] DiskError),
@@ -137,13 +126,6 @@ pub enum InstallError {
     /// The snapshot can't be read or is damaged.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-}
-
-impl OpenError {
-    /// Formats the list of damaged files as part of an error message.
-    pub(crate) fn named(damaged: &[String]) -> String {
-        if damaged.is_empty() { String::new() } else { format!(" ({})", damaged.join("; ")) }
-    }
 }
 
 impl From<InstallError> for OpenError {
@@ -189,26 +171,29 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the state on disk or creates an empty one. Verifies all data. The state must include the last entry purged
-    /// from the log, which `needed` returns; it is called after the database was read. It gets the last entry of the
-    /// database, or the error if that can't be opened now. It can fail so that no database is replaced.
+    /// Opens the newest usable state on disk, or creates an empty one. A member uses [`FoundState`], because it first has
+    /// to check that its log continues that state.
     ///
     /// # Errors
-    /// [`OpenError`], and errors of `needed`.
-    pub fn open<E: From<OpenError>>(
-        options: Options,
-        needed: impl FnOnce(Result<Option<u64>, &DiskError>) -> Result<Option<u64>, E>,
-    ) -> Result<Store, E> {
-        let counters = Arc::new(Counters::default());
-        let (opened, newest) = open::open(&options, &counters, needed)?;
-        options.compression.follow(opened.state.cluster_version);
+    /// [`OpenError`].
+    pub fn open(options: Options) -> Result<Store, OpenError> {
+        FoundState::read(options)?.open()
+    }
 
-        let shared = Arc::new(Shared::new(opened, counters, options));
+    fn start(state: StoreState, newest: Option<SnapshotFile>, counters: Arc<Counters>, options: Options) -> Store {
+        options.compression.follow(state.state.cluster_version);
+
+        let shared = Arc::new(Shared::new(state, counters, options));
         let compaction_gc = CompactionGc::start(Arc::clone(&shared));
 
         // Compacted revisions of the last run may not be removed yet.
         compaction_gc.wake();
-        Ok(Store { shared, newest: Mutex::new(newest), compaction_gc })
+        Store { shared, newest: Mutex::new(newest), compaction_gc }
+    }
+
+    /// From now on, an applied entry reaches the state database or a snapshot only when this log has synced it.
+    pub(crate) fn follow_log(&self, synced: Arc<SyncedEntries>) {
+        assert!(self.shared.log.set(synced).is_ok(), "a store has only one log");
     }
 
     /// The last applied entry.

@@ -15,6 +15,16 @@ impl Store {
         self.shared.damage.get().map(Damaged::to_string).or_else(of_writer)
     }
 
+    /// Whether somebody has deleted the newest snapshot, or a file of the state database. Blocks.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub(crate) fn has_deleted_files(&self) -> io::Result<bool> {
+        let records = Arc::clone(&self.shared.state.read().records);
+        let newest = self.newest_snapshot();
+        Ok(records.has_deleted_files()? || newest.map_or(Ok(false), |newest| newest.is_deleted())?)
+    }
+
     /// Whether there is work for [`verify_failed_read`](Self::verify_failed_read).
     pub fn has_failed_read(&self) -> bool {
         self.shared.state.read().records.has_failed_read()

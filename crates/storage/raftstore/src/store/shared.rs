@@ -6,7 +6,7 @@ use super::tokens::Tokens;
 use crate::counters::Counters;
 use crate::disk::DiskError;
 use crate::key_index::{ChangeId, Damaged, LeaseRecord, Span};
-use crate::log::EntryId;
+use crate::log::{EntryId, SyncedEntries};
 use crate::records::{Records, StateMetadata};
 use crate::state_machine::State;
 use crate::state_machine::auth::Rights;
@@ -32,6 +32,8 @@ pub(super) struct Shared {
     /// The first damaged record that was confirmed.
     pub(super) damage: OnceLock<Damaged>,
     pub(super) options: Options,
+    /// The log that has the applied entries, if the store belongs to a running member.
+    pub(super) log: OnceLock<Arc<SyncedEntries>>,
     /// Locked while a batch is applied or a snapshot is installed.
     pub(super) applying: Mutex<()>,
     /// Locked while a snapshot or a defragmentation copies the state: disk space is reserved for one copy.
@@ -92,6 +94,7 @@ impl Shared {
             stopped: AtomicBool::new(false),
             damage: OnceLock::new(),
             options,
+            log: OnceLock::new(),
             applying: Mutex::default(),
             copying: Mutex::default(),
             copied_bytes: AtomicU64::new(0),

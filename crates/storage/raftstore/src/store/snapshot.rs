@@ -31,7 +31,8 @@ impl Store {
             return Ok(newest);
         }
 
-        // A start that finds the state database behind the newest snapshot has to rebuild it.
+        // A start that finds the state database behind the newest snapshot has to rebuild it. The flush also waits until
+        // the log has synced the entries of this snapshot.
         records.flush().map_err(SnapshotError::Disk)?;
 
         // Only now: the copy that this one has waited for may have taken the space.
@@ -167,8 +168,7 @@ impl Store {
     /// Replaces the whole state by a snapshot, atomically for readers. Watches continue. Blocks, and no entry is
     /// applied meanwhile. Does nothing if the snapshot is not newer than the applied state.
     ///
-    /// A received snapshot gets its final name first: if the process ends after that, the next start completes the
-    /// installation. Before this call no start uses the snapshot, because consensus may still reject it.
+    /// The log must already begin after the snapshot. If the process ends, the next start completes the installation.
     ///
     /// # Errors
     /// [`InstallError`]; the applied state stays as it is, but the next start may use the snapshot.
@@ -183,7 +183,6 @@ impl Store {
         }
 
         let installed = received.keep()?;
-        CrashPoint::SnapshotInstallBegun.reach();
 
         // The new state database needs the space of the earlier snapshots, which is freed when they are closed.
         self.note_newest(&installed);

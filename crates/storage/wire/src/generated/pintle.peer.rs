@@ -18,22 +18,14 @@ pub struct IntroduceResponse {
 pub struct LogStatus {
     #[prost(uint64, tag = "1")]
     pub member: u64,
-    #[prost(uint64, tag = "2")]
-    pub term: u64,
     #[prost(message, optional, tag = "3")]
     pub last: ::core::option::Option<super::raft::LogId>,
-    #[prost(uint64, repeated, tag = "4")]
-    pub voters: ::prost::alloc::vec::Vec<u64>,
-    #[prost(message, optional, tag = "5")]
-    pub damaged_through: ::core::option::Option<super::raft::LogId>,
     #[prost(bool, tag = "6")]
     pub is_unproven: bool,
     #[prost(uint64, tag = "7")]
     pub token_hash: u64,
     #[prost(message, repeated, tag = "8")]
     pub voter_sets: ::prost::alloc::vec::Vec<super::raft::Voters>,
-    #[prost(bool, tag = "9")]
-    pub awaits_log: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MembersRequest {}
@@ -156,13 +148,6 @@ pub struct SnapshotHead {
 pub struct InstallSnapshotResponse {
     #[prost(message, optional, tag = "1")]
     pub vote: ::core::option::Option<super::raft::Vote>,
-    #[prost(uint64, tag = "2")]
-    pub offset: u64,
-}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FetchSnapshotRequest {
-    #[prost(uint64, tag = "1")]
-    pub needed: u64,
     #[prost(uint64, tag = "2")]
     pub offset: u64,
 }
@@ -476,21 +461,6 @@ pub mod peer_client {
             req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "InstallSnapshot"));
             self.inner.client_streaming(req, path, codec).await
         }
-        pub async fn fetch_snapshot(
-            &mut self,
-            request: impl tonic::IntoRequest<super::FetchSnapshotRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::SnapshotPart>>, tonic::Status>
-        {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
-            let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/FetchSnapshot");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "FetchSnapshot"));
-            self.inner.server_streaming(req, path, codec).await
-        }
         pub async fn read_index(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::ReadIndexRequest>,
@@ -652,15 +622,6 @@ pub mod peer_server {
             &self,
             request: tonic::Request<tonic::Streaming<super::InstallSnapshotRequest>>,
         ) -> std::result::Result<tonic::Response<super::InstallSnapshotResponse>, tonic::Status>;
-        /// Server streaming response type for the FetchSnapshot method.
-        type FetchSnapshotStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::SnapshotPart, tonic::Status>,
-            > + std::marker::Send
-            + 'static;
-        async fn fetch_snapshot(
-            &self,
-            request: tonic::Request<super::FetchSnapshotRequest>,
-        ) -> std::result::Result<tonic::Response<Self::FetchSnapshotStream>, tonic::Status>;
         /// Server streaming response type for the ReadIndex method.
         type ReadIndexStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::ReadIndexResponse, tonic::Status>,
@@ -979,44 +940,6 @@ pub mod peer_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.client_streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/pintle.peer.Peer/FetchSnapshot" => {
-                    #[allow(non_camel_case_types)]
-                    struct FetchSnapshotSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::ServerStreamingService<super::FetchSnapshotRequest> for FetchSnapshotSvc<T> {
-                        type Response = super::SnapshotPart;
-                        type ResponseStream = T::FetchSnapshotStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FetchSnapshotRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Peer>::fetch_snapshot(&inner, request).await };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = FetchSnapshotSvc(inner);
-                        let codec = crate::codec::SizedCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

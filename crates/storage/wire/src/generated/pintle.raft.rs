@@ -72,4 +72,6 @@ pub struct Member {
     pub corrupt: bool,
     #[prost(bool, tag = "7")]
     pub joins_as_voter: bool,
+    #[prost(fixed64, tag = "8")]
+    pub claimant: u64,
 }

@@ -225,6 +225,10 @@ impl Disk for SeparatedDisk {
         }
     }
 
+    fn has_deleted_files(&self) -> io::Result<bool> {
+        Ok(self.index.has_deleted_files()? || self.values.has_deleted_files()?)
+    }
+
     fn write(&self, mut batch: Batch) -> Result<(), DiskError> {
         let has_files = self.values.bytes() > 0;
         if !batch.separates_values && !has_files {

@@ -1,7 +1,7 @@
 //! Files to which values are only appended. They have no structure: the index knows where each value is, and a value
 //! has its own checksum.
 
-use crate::files::{File, Files, remove_if_exists};
+use crate::files::{File, Files, any_is_deleted, remove_if_exists};
 use crate::key_index::{KeyMap, PackedKey};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -112,6 +112,12 @@ impl ValueFiles {
     pub(super) fn verify(&self, extent: Extent) -> io::Result<()> {
         let mut value = vec![0; extent.length.into()];
         self.directory.open(&name(extent.file))?.read_uncached_at(&mut value, extent.offset)
+    }
+
+    /// Whether somebody has deleted one of the files.
+    pub(super) fn has_deleted_files(&self) -> io::Result<bool> {
+        let files: Vec<_> = self.open.read().values().cloned().collect();
+        any_is_deleted(&files)
     }
 
     /// Size of all files in bytes.

@@ -18,7 +18,6 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -54,8 +53,6 @@ pub struct SledVolume {
     /// The open directory, which tells the free space even after somebody has deleted it.
     handle: Arc<fs::File>,
     cache_bytes: u64,
-    /// The highest number that the member has used, if it has said so.
-    used_number: AtomicU64,
     /// Of the disks that were opened, by number.
     value_files: Mutex<BTreeMap<u64, Weak<ValueFiles>>>,
 }
@@ -87,7 +84,6 @@ impl SledVolume {
             directory: directory.to_owned(),
             handle,
             cache_bytes,
-            used_number: AtomicU64::new(0),
             value_files: Mutex::default(),
         })
     }
@@ -165,15 +161,14 @@ impl SledVolume {
 }
 
 impl Volume for SledVolume {
-    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+    fn open(&self, skipped: usize) -> Result<Option<Arc<dyn Disk>>, DiskError> {
         let numbers = self.numbers().map_err(|error| failed("can't be found", &error))?;
-        numbers.last().map(|number| self.open_number(*number)).transpose()
+        numbers.iter().nth_back(skipped).map(|number| self.open_number(*number)).transpose()
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
         let numbers = self.numbers().map_err(|error| failed("can't be found", &error))?;
-        let existing = numbers.last().copied().unwrap_or(0);
-        let number = existing.max(self.used_number.load(Ordering::Relaxed)) + 1;
+        let number = numbers.last().map_or(1, |newest| newest + 1);
 
         self.open_number(number).inspect_err(|_| {
             // Otherwise the next start would open it as the newest.
@@ -183,10 +178,6 @@ impl Volume for SledVolume {
                 tracing::warn!(%error, number, "can't remove an incomplete state database");
             }
         })
-    }
-
-    fn continue_after(&self, number: u64) {
-        self.used_number.fetch_max(number, Ordering::Relaxed);
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {
@@ -261,12 +252,14 @@ impl Disk for SledDisk {
     }
 
     fn verify(&self, _: &[u8]) -> Result<(), DiskError> {
-        let metadata = self.file.metadata().map_err(|error| failed("can't be read", &error))?;
-        if metadata.nlink() == 0 {
-            Err(DiskError::damage("can't be read", "its file is missing"))
-        } else {
-            Ok(())
+        if self.has_deleted_files().map_err(|error| failed("can't be read", &error))? {
+            return Err(DiskError::damage("can't be read", "its file is missing"));
         }
+        Ok(())
+    }
+
+    fn has_deleted_files(&self) -> io::Result<bool> {
+        Ok(self.file.metadata()?.nlink() == 0)
     }
 
     fn write(&self, batch: Batch) -> Result<(), DiskError> {
@@ -453,7 +446,7 @@ mod tests {
             drop(file);
         });
 
-        assert!(volume.open().unwrap().is_some());
+        assert!(volume.open(0).unwrap().is_some());
     }
 
     #[test]

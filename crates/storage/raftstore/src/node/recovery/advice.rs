@@ -1,99 +1,112 @@
-//! Tells an operator why a member waits, and names the choices. The log, `/readyz` and `endpoint status` show it.
+//! Tells an operator what a member has found, and what to do. A waiting or exiting member logs it. A running one also
+//! shows it on `/readyz` and in `endpoint status`.
 
-use super::{Facts, Reason, Recovery, Survey};
-
-const RESTORE_FROM_SURVIVOR: &str = "save a backup from the member with the highest revision (`pintle ctl snapshot \
-                                     save`), and restore it on all members";
+use super::inspection::Flaw;
+use super::{CONSENT_FILE, Reason, Recovery, Refusal, Survey};
+use crate::node::{FatalError, StartError};
+use std::path::Path;
 
 impl Recovery {
+    /// Says why the member waits.
     pub(super) fn advice(&self, reason: Reason, survey: &Survey) -> String {
-        let path = self.options.directory.display();
         let urls = self.peer_urls().join(",");
-        let add = format!("`pintle ctl member add {} --peer-urls {urls}`", self.options.name);
-        let accept = format!("go on without those writes: `pintle ctl accept-loss {path}`");
         let absent = self.describe_absent(survey);
 
         match reason {
             Reason::NoCluster => format!(
-                "it waits for a member with data or, in a new cluster, for a majority of the other members of \
+                "It waits for a member with data or, in a new cluster, for a majority of the other members of \
                  --initial-cluster. If the members have changed, update that flag.{absent}"
             ),
-            Reason::NotListed => {
-                format!("the cluster has no member with the peer URLs {urls}. To add one, run {add}")
-            }
+            Reason::NotListed => format!(
+                "The cluster has no member with the peer URLs {urls}. To add one, run `pintle ctl member add {} \
+                 --peer-urls {urls}`",
+                self.options.name
+            ),
             Reason::NoMajority => format!(
-                "it waits for a majority of the voters, and can't count itself. If its disk is not mounted, stop it, \
-                 mount the disk, and start it again. Otherwise start the other members. If they are no majority, as \
-                 in a cluster of two, {RESTORE_FROM_SURVIVOR}.{absent}"
+                "It waits for a majority of the voters, and can't count itself. Start the other members.{absent} {}",
+                self.procedure_of_cluster()
             ),
-            Reason::ReplacementForbidden(member) => format!(
-                "--replace-lost-member=false keeps it from replacing member {member:x}. If its disk is not mounted, \
-                 stop it, mount the disk, and start it again. If the data is lost, run `pintle ctl member remove \
-                 {member:x}` and {add}"
-            ),
-            Reason::ReplacedBy(member) => format!(
-                "another member knows this machine as member {member:x}, so it has probably run on another directory, \
-                 such as the one that its volume hides. Start it on that directory again. If that one is lost and no \
-                 leader returns, {RESTORE_FROM_SURVIVOR}.{absent}"
-            ),
-            Reason::CatchingUp => "it gets the committed entries from the other members".to_owned(),
-            Reason::SilentMajority => format!(
-                "it waits for the other members, which may have those entries. Start them. If they are gone for good, \
-                 restore a backup.{absent}"
-            ),
-            Reason::SilentVoter => format!(
-                "it waits for a leader, or for a voter that may have the only copy of acknowledged writes.{absent} \
-                 Start what is missing. If it is gone for good, restore a backup, or {accept}"
-            ),
-            Reason::LostAfter(last) if !absent.is_empty() => format!(
-                "the members that take part lack the entries after {}. Acknowledged writes may be among them.{absent} \
-                 A missing member may still have them, so follow the advice in its log first. If none returns, restore \
-                 a backup, or {accept}",
-                last.index
-            ),
-            Reason::LostAfter(last) => format!(
-                "no member has the entries after {}, which a majority of the voters has lost. Acknowledged writes may \
-                 be among them.{absent} Restore a backup, or {accept}",
-                last.index
-            ),
-            Reason::Unreadable => format!(
-                "its files may have the only copy of acknowledged writes, so it leaves them as they are.{absent} Repair \
-                 or mount the disk, or start the other members. If neither is possible, restore a backup, or {accept}"
-            ),
-            Reason::NoData => "it has none of its data, and no member with data responds. Mount log/, snapshots/ and \
-                 state/ on all members, and start those that are down. If the data of all members is lost, restore a \
-                 backup (`pintle ctl snapshot restore`)"
-                .to_owned(),
-            Reason::OnlyCopy => format!(
-                "its process may have the only copy of the data, so don't stop it, and save a backup now. It restarts \
-                 by itself when its files are back and its disk can be written, or when a majority of the other voters \
-                 has the data. If neither will happen, {RESTORE_FROM_SURVIVOR}.{absent}"
-            ),
-            Reason::ForeignFiles => format!(
-                "{path} now has other files, and the member does not touch them. Restart the member to use them. If \
-                 you need the data of its process, save a backup now (`pintle ctl snapshot save`)"
-            ),
+            Reason::DirectoryGone => advice_when_gone(&self.options.directory),
         }
+    }
+
+    /// Says why the member stays although it has left Raft.
+    pub(super) fn advice_when_frozen(&self) -> String {
+        let if_healthy = if self.facts().is_sole_member {
+            ""
+        } else {
+            " If a majority of the other members is healthy, stop this member instead, and replace it."
+        };
+        format!(
+            "Its process may have the only copy of the data, so don't stop it: save a backup now (`pintle ctl snapshot \
+             save`), and restore that.{if_healthy}"
+        )
+    }
+
+    /// The error of a start that exits.
+    pub(super) fn refusal(&self, refusal: Refusal, flaw: Option<&Flaw>, survey: &Survey) -> StartError {
+        match (refusal, flaw) {
+            (Refusal::NotAdded, _) if survey.reports.iter().any(|report| report.is_in_raft) => {
+                StartError::NotAdded(self.options.name.clone())
+            }
+            (Refusal::NotAdded, _) => {
+                let error = survey.silent.values().next().cloned();
+                StartError::NoResponse(error.unwrap_or_else(|| "no other member has data".to_owned()))
+            }
+            _ => StartError::Refused(self.exit(refusal, flaw.unwrap_or(&Flaw::Empty))),
+        }
+    }
+
+    /// The error of a member that exits.
+    pub(super) fn exit(&self, refusal: Refusal, flaw: &Flaw) -> FatalError {
+        let member = self.identity().member;
+        let problem = self.describe(flaw);
+        let consent = format!("`touch {}`", quoted(&self.options.directory.join(CONSENT_FILE)));
+        let mount = "The member has changed nothing. If a volume is not mounted, mount it and start the member again.";
+
+        match refusal {
+            Refusal::Removed => FatalError::Removed { member },
+            Refusal::Duplicate => FatalError::Duplicate { member },
+            Refusal::NoPeers => FatalError::LostDataDir { member },
+            Refusal::SecondCluster => FatalError::SecondCluster { member },
+            Refusal::NotTold | Refusal::NotAdded => FatalError::NotWhole(format!(
+                "{problem}, but the cluster has had a member here. {mount} If the data is lost, run {consent} or set \
+                 --replace-lost-member, and start the member again: it then rejoins with a new ID. {}",
+                self.procedure_of_cluster()
+            )),
+            Refusal::NotWhole if self.facts().is_sole_member => FatalError::NotWhole(format!(
+                "{problem}. {mount} Otherwise run `pintle ctl accept-loss {}`, which keeps every intact entry, or \
+                 restore a backup. Acknowledged writes may be lost",
+                quoted(&self.options.directory)
+            )),
+            Refusal::NotWhole => FatalError::NotWhole(format!(
+                "{problem}. {mount} Otherwise move all its files away, run {consent}, and start the member again: it \
+                 then rejoins with a new ID. {}",
+                self.procedure_of_cluster()
+            )),
+        }
+    }
+
+    pub(super) fn describe(&self, flaw: &Flaw) -> String {
+        format!("the data directory {} can't be used: {flaw}", self.options.directory.display())
+    }
+
+    fn procedure_of_cluster(&self) -> String {
+        let path = quoted(&self.options.directory);
+        format!(
+            "If no majority can return, stop all members, find the newest directory with `pintle ctl check {path}`, and \
+             save its data with `pintle ctl accept-loss {path} --save FILE`"
+        )
     }
 
     /// A sentence for each member that is of no help, with a space before it.
     fn describe_absent(&self, survey: &Survey) -> String {
-        let Facts { cluster, address: own_address, .. } = self.facts();
-        let awaits_own_log =
-            survey.reports.iter().any(|report| report.address == own_address && report.awaits_log);
+        let cluster = self.identity().cluster;
         let mut problems = survey.silent.clone();
 
-        for report in survey.reports.iter().filter(|report| report.address != own_address) {
+        for report in &survey.reports {
             if !report.is_in_raft && !report.is_fresh {
                 problems.insert(report.address, "it has lost data, too".to_owned());
-            } else if report.awaits_log {
-                // Two members that wait for their logs must not send the operator to each other.
-                let problem = if awaits_own_log {
-                    "it waits for its own log/, too"
-                } else {
-                    "it waits for its own log/, so follow the advice of that member first"
-                };
-                problems.insert(report.address, problem.to_owned());
             } else if report.cluster != cluster && (report.is_fresh || !report.has_same_token) {
                 let problem = format!(
                     "it belongs to cluster {:x}, this member to {cluster:x}: --initial-cluster or \
@@ -109,4 +122,19 @@ impl Recovery {
         });
         sentences.collect()
     }
+}
+
+/// Says why a member that has restarted itself waits.
+pub(in crate::node) fn advice_when_gone(directory: &Path) -> String {
+    format!(
+        "The member has restarted itself, and {} no longer has its data. It waits until its volume is mounted, or its \
+         directory is moved back",
+        directory.display()
+    )
+}
+
+/// A path as one word of a shell command.
+fn quoted(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    shlex::try_quote(&text).map_or_else(|_| text.to_string(), |quoted| quoted.into_owned())
 }

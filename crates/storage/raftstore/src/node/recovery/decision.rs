@@ -1,40 +1,31 @@
 //! Every decision of recovery, as one pure function from a state and an event to the next state and an action.
 //!
 //! Nothing here reads a file, a clock or the network. So the model checker in `chaos/model` can try all orders of
-//! events. `docs/internals/recovery.md` has the diagram.
+//! events. The comments name the rows of the table of mishaps in `docs/operations/disk-damage.md`.
 
 use super::survey::{Address, Listing, Report, Survey};
-use crate::log::EntryId;
-use crate::raft::Doubt;
 
-/// What a member may do with its data directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// What a member may do with its data directory. `member.json` stores it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum State {
-    /// The directory is new, and has no member ID yet. The member may found a cluster or join one.
+    /// The directory has no member ID yet. The member may found a cluster or join one.
+    #[default]
     New,
-    /// The cluster has had a member at this address, but this directory lacks what that member has promised. It needs
-    /// a new member ID, and never founds a cluster.
-    Rejoining,
     /// The member has founded its cluster, and has never had another member.
     Alone,
-    /// The member has all entries that it has acknowledged.
+    /// The member was new or alone, and then the members of a larger cluster have contacted it. Its real directory is
+    /// probably missing.
+    Contested,
+    /// The directory has a member ID.
     Member,
-    /// The member may have lost entries. It does not campaign, and votes as if it still had them.
-    InDoubt(Doubt),
-    /// Files were damaged or deleted under the running member. It has left Raft, and only serves what it has. This is
-    /// the only state that is not stored.
-    Frozen,
+    /// The directory has given up its ID, and waits for a new one. Every start goes on with that, and opens no file.
+    Rejoining,
 }
 
 impl State {
     /// Whether the member accepts entries, and responds to requests for its vote.
     pub fn is_in_raft(self) -> bool {
-        matches!(self, State::Alone | State::Member | State::InDoubt(_))
-    }
-
-    /// The entries that the member may have lost.
-    pub fn doubt(self) -> Option<Doubt> {
-        if let State::InDoubt(doubt) = self { Some(doubt) } else { None }
+        matches!(self, State::Alone | State::Member)
     }
 }
 
@@ -49,30 +40,52 @@ pub struct Facts {
     pub address: Address,
     /// The size of the cluster that it may found.
     pub initial_members: usize,
+    /// Whether its cluster has no other member, as far as it knows.
+    pub is_sole_member: bool,
     /// Whether it has `--initial-cluster-state=existing`, and so joins any cluster that lists its address.
     pub is_added: bool,
-    /// Whether it may replace a member that has lost its directory.
+    /// Whether somebody has told it that an empty directory is lost, and not a volume that is late.
     pub may_replace: bool,
-    /// Whether it has any entry or state.
+    /// Whether the member has restarted itself. Its volume may have gone meanwhile.
+    pub is_restarted: bool,
+    /// Whether it has had any entry of a cluster.
     pub has_data: bool,
-    /// The ID that this process has asked for while that ID was unused.
+    /// The random number with which this directory claims an ID.
+    pub claimant: Option<u64>,
+    /// The ID whose claim a leader has accepted from this process. Release 0.4.0 does not record the claimant.
     pub claimed: Option<u64>,
-    /// The other members in the latest membership that it has ever applied. Its log may have lost that membership.
-    pub recorded_peers: Vec<u64>,
-    /// The log index of that membership.
-    pub recorded_index: u64,
-    /// An operator has accepted the loss of the entries after this one, which a voter has reported at that time or since.
-    pub accepted_after: Option<EntryId>,
+}
+
+impl Facts {
+    /// Whether it is the only initial member of the cluster that it may found.
+    pub(super) fn is_founder(&self) -> bool {
+        self.initial_members == 1 && !self.is_added
+    }
+}
+
+/// What a start has found in the data directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Directory {
+    /// No member has used it.
+    Empty,
+    /// It has its ID, its vote, a state or snapshot, and a log that continues that up to its last completed sync.
+    Whole,
+    /// It has its ID, but `log/` is empty or missing.
+    NoLog,
+    /// It has its ID and a log, but it is not whole.
+    Damaged,
+    /// Its files belong to different directories, or nothing says whose they are.
+    Mixed,
 }
 
 /// Something that a member has found out.
 #[derive(Clone, Copy, Debug)]
 pub enum Event<'a> {
-    /// The member is about to open its files, and has briefly asked the others.
+    /// The member is about to read its files, and has briefly asked the others.
     Starting(&'a Survey),
-    /// The member has read its log, and has not changed it yet. The survey is empty unless the files may return.
-    LogRead(Loss, &'a Survey),
-    /// The member has asked the others.
+    /// The member has read its files. Unless they are whole, it has then asked the others.
+    Inspected(Directory, &'a Survey),
+    /// The running member has no ID or no leader, and has asked the others.
     Surveyed(&'a Survey),
     /// The only initial member has waited, and no other member has contacted it.
     NotContacted,
@@ -82,75 +95,34 @@ pub enum Event<'a> {
     AddingMember,
     /// The leader has shown that this member lacks an entry which it has acknowledged.
     LogReverted,
-    /// The cluster has committed an entry that this process has proposed. This is that entry, or a later one.
-    Committed(EntryId),
-    /// The log of this member is durable up to this entry.
-    Durable(EntryId),
-    /// A file of the running member is damaged or missing.
-    DamageFound,
-    /// The frozen member has tried to save its data, and has then asked the others.
-    DirectoryChecked(Directory, &'a Survey),
-}
-
-/// What a start misses in the data directory.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Loss {
-    /// The last entry that is left.
-    pub last: EntryId,
-    /// The later entries that the member may have had.
-    pub entries: Option<Doubt>,
-    /// Whether both copies of the vote are missing.
-    pub is_vote_lost: bool,
-    /// Whether the files may be intact after all: reads fail, or the whole log is missing, as on an unmounted disk.
-    pub may_return: bool,
-    /// Whether no file of the log is left.
-    pub is_log_missing: bool,
-    /// Whether the cluster has no other member.
-    pub is_sole_member: bool,
-}
-
-impl Loss {
-    /// Whether the member has neither a log nor a state.
-    pub(crate) fn is_total(self) -> bool {
-        self.is_log_missing && self.last.index == 0
-    }
-
-    /// The entries that a member in this state may have lost, now or earlier.
-    pub(super) fn doubt_in(self, state: State) -> Option<Doubt> {
-        state.doubt().into_iter().chain(self.entries).reduce(Doubt::merge)
-    }
-}
-
-/// What the next start would find in the directory of a frozen member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Directory {
-    /// Verified files with everything that the member has applied or logged.
-    Complete,
-    /// The member's own files, but they lack data that it can't write again.
-    Incomplete,
-    /// Too little to tell that this is still the member's directory.
-    Gone,
-    /// The files of another member, or of a restore.
-    Foreign,
+    /// The running member has found a file damaged or missing. It has left Raft, and has tried to write a snapshot.
+    LeftRaft {
+        /// Whether one of its open files has no links left.
+        has_deleted_files: bool,
+        /// Whether a start would find its directory whole.
+        is_whole: bool,
+    },
 }
 
 /// What the member does after it has entered its next state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// It goes on. After [`Event::LogRead`], it may now replace a damaged log.
+    /// It goes on. After [`Event::Inspected`], it opens its files.
     Continue,
     /// It initializes a new cluster with the initial members.
     Found,
-    /// It asks the leader to remove this member, and to add a learner with a new ID at the same address.
+    /// It asks the leader to remove this member, and to add a learner with an unused ID at the same address.
     Replace(MemberKey),
-    /// It asks the leader to mark this ID as used.
+    /// It asks the leader to record that this unused ID belongs to its directory.
     Claim(MemberKey),
-    /// It stores this ID as its own.
+    /// It moves its files aside unless they are whole, and stores this ID as its own.
     Adopt(MemberKey),
     /// It changes nothing, says why, and tries again.
     Wait(Reason),
     /// It ends its process, and starts again.
     Restart,
+    /// It keeps its process, and serves only backups.
+    Freeze,
     /// It exits, and leaves its files as they are.
     Refuse(Refusal),
 }
@@ -173,125 +145,180 @@ pub enum Reason {
     NotListed,
     /// No majority confirms the membership.
     NoMajority,
-    /// The flags forbid the replacement of this member.
-    ReplacementForbidden(u64),
-    /// Another member lists this ID at the address, but no majority can confirm that.
-    ReplacedBy(u64),
-    /// The other members have the entries in doubt.
-    CatchingUp,
-    /// So many voters are silent that they may be a majority.
-    SilentMajority,
-    /// A silent voter may have the only copy of committed entries.
-    SilentVoter,
-    /// A majority has lost the entries after this one.
-    LostAfter(EntryId),
-    /// Files that may return could have the only copy of committed entries.
-    Unreadable,
-    /// Neither this member nor any that responds has an entry. That loss can't be accepted: it would leave an empty
-    /// cluster that looks healthy.
-    NoData,
-    /// This process may have the only copy of committed entries.
-    OnlyCopy,
-    /// Somebody has put other files into the directory.
-    ForeignFiles,
+    /// The member has restarted itself, and finds a directory without an ID.
+    DirectoryGone,
 }
 
 /// Why a member exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
+    /// Its directory or its log is empty, and nobody has told it to replace the member.
+    NotTold,
+    /// Its directory is not whole, and no majority can help.
+    NotWhole,
     /// Its ID was removed from the cluster.
     Removed,
     /// A member with its ID runs at another address.
     Duplicate,
-    /// It has to rejoin, and knows no other member.
+    /// It has lost its directory, and knows no other member.
     NoPeers,
     /// It has founded a second cluster.
     SecondCluster,
+    /// It is to join a cluster, and none lists its address.
+    NotAdded,
 }
 
 /// Returns the next state of a member, and what it does then.
+///
+/// # Panics
+/// If the decision breaks an invariant of recovery.
 pub fn decide(state: State, facts: &Facts, event: Event<'_>) -> (State, Action) {
-    use State::{Alone, Frozen, InDoubt, Member, New, Rejoining};
-
-    let is_founder = facts.initial_members == 1;
-    match (state, event) {
-        (_, Event::DamageFound) => (Frozen, Action::Continue),
-        (Frozen, Event::DirectoryChecked(directory, survey)) => thaw(facts, directory, survey),
-        (_, Event::LogRead(loss, survey)) => open_log(state, facts, loss, survey),
-
-        // The flags of a founder name nobody whom it could ask. It can only wait to be contacted.
-        (New, Event::NotContacted) if is_founder => (Alone, Action::Found),
-        (New, Event::Contacted) if !facts.has_data => (Rejoining, Action::Refuse(Refusal::NoPeers)),
-        (New | Alone, Event::Contacted) => (New, Action::Refuse(Refusal::SecondCluster)),
-        (New, Event::Surveyed(_)) if is_founder => (New, Action::Continue),
-        (Alone, Event::AddingMember) => (Member, Action::Continue),
-
-        (New | Rejoining, Event::Surveyed(survey)) => join(state, facts, survey),
-        (Member | InDoubt(_), Event::LogReverted) => (Rejoining, Action::Continue),
-        (Member | InDoubt(_), Event::Starting(survey)) if survey.runs_elsewhere(facts) => {
+    let (next, action) = match event {
+        Event::Starting(survey) if state == State::Member && survey.runs_elsewhere(facts) => {
             (state, Action::Refuse(Refusal::Duplicate))
         }
-        (Member | InDoubt(_), Event::Starting(survey) | Event::Surveyed(survey))
-            if survey.is_removed(facts) =>
-        {
-            (state, Action::Refuse(Refusal::Removed))
-        }
+        Event::Starting(survey) => check_membership(state, facts, survey, Action::Continue),
+        Event::Inspected(directory, survey) => start(state, facts, directory, survey),
+        Event::Surveyed(survey) => go_on(state, facts, survey),
+        Event::NotContacted | Event::Contacted => found_alone(state, facts, matches!(event, Event::Contacted)),
+        Event::AddingMember if state == State::Alone => (State::Member, Action::Continue),
+        // Row 5.
+        Event::LogReverted if state == State::Member => (State::Rejoining, Action::Restart),
+        Event::AddingMember | Event::LogReverted => (state, Action::Continue),
+        // Row 6. The end of the process would destroy the deleted files.
+        Event::LeftRaft { has_deleted_files: true, is_whole: false } => (state, Action::Freeze),
+        Event::LeftRaft { .. } => (state, Action::Restart),
+    };
 
-        (Member, Event::Surveyed(survey)) => (
-            Member,
-            survey.successor(facts).map_or(Action::Continue, |id| Action::Wait(Reason::ReplacedBy(id))),
-        ),
+    assert_invariants(state, event, next, action);
+    (next, action)
+}
 
-        (InDoubt(doubt), Event::Durable(last)) if last >= doubt.through => (Member, Action::Continue),
-        (InDoubt(doubt), Event::Committed(entry)) => (InDoubt(doubt.up_to(entry)), Action::Continue),
-        (InDoubt(doubt), Event::Surveyed(survey)) => narrow_doubt(doubt, facts, survey),
+/// The invariants of recovery, as far as one decision shows them.
+fn assert_invariants(state: State, event: Event<'_>, next: State, action: Action) {
+    let gets_id = matches!(action, Action::Replace(_) | Action::Claim(_) | Action::Adopt(_));
+    if gets_id {
+        let (Event::Inspected(_, survey) | Event::Surveyed(survey)) = event else { panic!("only a survey gives an ID") };
+        assert!(survey.reports.iter().any(|report| report.is_confirmed), "only a majority gives an ID");
+    }
 
-        // The event has arrived after the state to which it belongs, or changes nothing in this one.
-        _ => (state, Action::Continue),
+    match action {
+        Action::Found => assert!(!state.is_in_raft() && state != State::Rejoining, "a directory founds one cluster"),
+        Action::Replace(_) => assert_eq!(next, State::Rejoining, "a rejoin is stored before it has any effect"),
+        Action::Adopt(_) => assert!(!state.is_in_raft(), "a directory gives up its ID before it gets another"),
+        _ => assert!(state.is_in_raft() || !next.is_in_raft(), "a member votes only after it has founded or adopted"),
+    }
+
+    if let Event::Inspected(Directory::NoLog | Directory::Damaged | Directory::Mixed, _) = event {
+        let changes_nothing = next == state && matches!(action, Action::Wait(_) | Action::Refuse(_));
+        assert!(changes_nothing || gets_id, "without a majority, a directory that is not whole stays as it is");
     }
 }
 
-/// Gets a member ID for a directory that has none.
-///
-/// An ID is marked as used in the replicated membership before a directory stores it. So no two directories ever have
-/// the same ID, and an old directory that returns can't vote in place of the new one.
-fn join(state: State, facts: &Facts, survey: &Survey) -> (State, Action) {
-    let of_cluster = survey.reports.iter().filter(|report| !report.is_fresh && may_join(facts, report));
-    let Some(report) = of_cluster.max_by_key(|report| (report.is_confirmed, report.last)) else {
-        return found(state, facts, survey);
-    };
+/// Decides whether a start may open the files that it has found.
+fn start(state: State, facts: &Facts, directory: Directory, survey: &Survey) -> (State, Action) {
+    match directory {
+        Directory::Empty | Directory::Whole if facts.is_restarted && state == State::New => {
+            (state, Action::Wait(Reason::DirectoryGone))
+        }
+        Directory::Whole if state == State::Contested && facts.is_founder() && !facts.has_data => {
+            (state, Action::Refuse(Refusal::NoPeers))
+        }
+        // Rows 1 and 2.
+        Directory::Whole => (state, Action::Continue),
 
-    // During a replacement, both the old and the new member have this address.
+        // The flags of a founder name nobody whom it could ask. It can only wait to be contacted.
+        Directory::Empty if facts.is_founder() => (state, Action::Continue),
+        // As in etcd, a member that is to join a cluster exits if it finds none.
+        Directory::Empty if facts.is_added && !survey.lists(facts.address) => (state, Action::Refuse(Refusal::NotAdded)),
+        Directory::Empty => match join(state, facts, facts.may_replace, survey) {
+            // It runs without an ID, so that the other new members can count it.
+            (State::New, Action::Wait(_)) => (State::New, Action::Continue),
+            decision => decision,
+        },
+
+        Directory::NoLog | Directory::Damaged => rejoin(state, facts, directory, survey),
+        // Row 7.
+        Directory::Mixed => (state, Action::Refuse(Refusal::NotWhole)),
+    }
+}
+
+/// Gets a new ID for a directory that is not whole.
+fn rejoin(state: State, facts: &Facts, directory: Directory, survey: &Survey) -> (State, Action) {
+    // Row 3. An empty log is no evidence of a loss, because a volume that is not mounted looks the same.
+    let is_lost = state == State::Rejoining || (state.is_in_raft() && directory == Directory::Damaged);
+
+    let refusal = if facts.is_sole_member {
+        Refusal::NotWhole
+    } else if !is_lost && !facts.may_replace {
+        Refusal::NotTold
+    } else if state == State::Member && survey.runs_elsewhere(facts) {
+        Refusal::Duplicate
+    } else if state == State::Member && survey.is_removed(facts) && !survey.is_replaced(facts) {
+        Refusal::Removed
+    } else if survey.cluster_report(facts).is_none() {
+        return (state, Action::Wait(Reason::NoMajority));
+    } else {
+        return join(state, facts, true, survey);
+    };
+    (state, Action::Refuse(refusal))
+}
+
+/// Decides about a running member that has no ID or no leader.
+fn go_on(state: State, facts: &Facts, survey: &Survey) -> (State, Action) {
+    match state {
+        State::New | State::Contested if !facts.is_founder() => {
+            match join(state, facts, facts.may_replace, survey) {
+                // Only a start can move files aside.
+                (State::Rejoining, _) => (State::Rejoining, Action::Restart),
+                decision => decision,
+            }
+        }
+        _ => check_membership(state, facts, survey, Action::Restart),
+    }
+}
+
+/// Ends a member whose ID is no longer in the cluster. It takes the action `to_rejoin` if its ID was replaced.
+fn check_membership(state: State, facts: &Facts, survey: &Survey, to_rejoin: Action) -> (State, Action) {
+    if state != State::Member || !survey.is_removed(facts) {
+        (state, Action::Continue)
+    } else if survey.is_replaced(facts) {
+        // Row 5.
+        (State::Rejoining, to_rejoin)
+    } else {
+        // Row 7.
+        (state, Action::Refuse(Refusal::Removed))
+    }
+}
+
+/// Gets a member ID for a directory that has none, or that can't keep its own.
+///
+/// The membership records the claimant of an ID before a directory stores that ID, and only once. So no two directories
+/// have the same ID, and an old directory that returns can't vote in place of the new one.
+fn join(state: State, facts: &Facts, may_replace: bool, survey: &Survey) -> (State, Action) {
+    let Some(report) = survey.cluster_report(facts) else { return found(state, facts, survey) };
+
+    // While a leader of release 0.4.0 replaces a member, both the old and the new one have this address.
     let mut listings = report.members.iter().filter(|listing| listing.address == facts.address);
     let Some(listing) = listings.next() else { return (state, Action::Wait(Reason::NotListed)) };
     let is_settled = report.is_confirmed && listings.next().is_none();
 
     let key = MemberKey { cluster: report.cluster, member: listing.id };
-    let is_unused = is_unused(facts, report, listing);
-    let is_claimed = facts.claimed == Some(listing.id);
-    let next = if is_unused || is_claimed { state } else { State::Rejoining };
-
-    if !is_settled {
-        (next, Action::Wait(Reason::NoMajority))
-    } else if is_unused {
-        (next, Action::Claim(key))
-    } else if is_claimed {
+    let had_id = !matches!(state, State::New | State::Contested);
+    let (next, action) = if had_id && listing.id == facts.member {
+        // The directory may have voted with this ID, even if the membership does not show that.
+        (State::Rejoining, Action::Replace(key))
+    } else if is_unused(facts, report, listing) {
+        (if had_id { State::Rejoining } else { state }, Action::Claim(key))
+    } else if !state.is_in_raft() && is_claimed(facts, listing) {
         (State::Member, Action::Adopt(key))
-    } else if facts.may_replace {
-        (next, Action::Replace(key))
+    } else if may_replace {
+        (State::Rejoining, Action::Replace(key))
     } else {
-        (next, Action::Wait(Reason::ReplacementForbidden(listing.id)))
-    }
-}
-
-/// Whether a report is of the cluster that the operator means. The flags give another cluster ID than the real one if
-/// the cluster has grown or was restored. Data never moves to another cluster.
-fn may_join(facts: &Facts, report: &Report) -> bool {
-    let is_meant = |listing: &Listing| {
-        listing.address == facts.address
-            && (facts.is_added || report.has_same_token || listing.id == facts.member)
+        // Row 4. This needs no majority, because a used ID stays used.
+        return (state, Action::Refuse(Refusal::NotTold));
     };
-    report.cluster == facts.cluster || (!facts.has_data && report.members.iter().any(is_meant))
+    if is_settled { (next, action) } else { (state, Action::Wait(Reason::NoMajority)) }
 }
 
 /// Whether no directory has this ID. The members of a restored cluster have directories before they have ever started.
@@ -299,91 +326,32 @@ fn is_unused(facts: &Facts, report: &Report, listing: &Listing) -> bool {
     !listing.is_used && (listing.was_added || report.cluster == facts.cluster)
 }
 
+fn is_claimed(facts: &Facts, listing: &Listing) -> bool {
+    match listing.claimant {
+        Some(claimant) => facts.claimant == Some(claimant),
+        None => facts.claimed == Some(listing.id),
+    }
+}
+
 /// Founds a cluster if a majority of the *other* initial members has no data. A majority with this member would prove
 /// nothing: one member that has lost its disk and one that has never started could outvote the one with the data.
 fn found(state: State, facts: &Facts, survey: &Survey) -> (State, Action) {
     let fresh = survey.of_cluster(facts).filter(|report| report.is_fresh).count();
-    let may_found = state == State::New && !facts.has_data;
-
-    if may_found && 2 * fresh >= facts.initial_members {
+    if state == State::New && !facts.has_data && 2 * fresh >= facts.initial_members {
         (State::Member, Action::Found)
-    } else if state == State::Rejoining && survey.reports.is_empty() && survey.silent.is_empty() {
-        (state, Action::Refuse(Refusal::NoPeers))
     } else {
         (state, Action::Wait(Reason::NoCluster))
     }
 }
 
-/// Decides whether a start may go on with what is left of the log.
-fn open_log(state: State, facts: &Facts, loss: Loss, survey: &Survey) -> (State, Action) {
-    if loss.is_vote_lost && state.is_in_raft() && !loss.is_sole_member {
-        return (State::Rejoining, Action::Wait(Reason::NoMajority));
+/// Founds the cluster of the only initial member, unless the members of an earlier one contact it.
+fn found_alone(state: State, facts: &Facts, is_contacted: bool) -> (State, Action) {
+    match (state, is_contacted) {
+        (State::New, false) => (State::Alone, Action::Found),
+        // An operator has stopped the other cluster, and so has chosen this one.
+        (State::Contested, false) if facts.has_data => (State::Alone, Action::Found),
+        (State::New | State::Contested, true) if !facts.has_data => (State::Contested, Action::Refuse(Refusal::NoPeers)),
+        (State::New | State::Contested | State::Alone, true) => (State::Contested, Action::Refuse(Refusal::SecondCluster)),
+        _ => (state, Action::Continue),
     }
-
-    if let Some(reason) = risk_of_loss(facts, loss, survey) {
-        if loss.is_total() && survey.of_cluster(facts).all(|report| report.last.index == 0) {
-            return (state, Action::Wait(Reason::NoData));
-        }
-        if facts.accepted_after.is_none() {
-            return (state, Action::Wait(reason));
-        }
-    }
-    if loss.is_sole_member || !matches!(state, State::Member | State::InDoubt(_)) {
-        return (state, Action::Continue);
-    }
-
-    let doubt = loss.doubt_in(state);
-    let next = doubt.filter(|doubt| doubt.through > loss.last).map_or(State::Member, State::InDoubt);
-    (next, Action::Continue)
-}
-
-/// Why a start could lose acknowledged writes if it replaced the log.
-fn risk_of_loss(facts: &Facts, loss: Loss, survey: &Survey) -> Option<Reason> {
-    let entries = loss.entries?;
-    if loss.is_sole_member {
-        // What looks like an interrupted write was never acknowledged.
-        return entries.is_damage.then_some(Reason::LostAfter(loss.last));
-    }
-    (loss.may_return && !are_safe_elsewhere(entries, facts, survey)).then_some(Reason::Unreadable)
-}
-
-/// Whether other members have all committed ones of these entries.
-fn are_safe_elsewhere(entries: Doubt, facts: &Facts, survey: &Survey) -> bool {
-    survey.has_healthy_majority(facts)
-        || survey.of_cluster(facts).any(|report| report.is_in_raft && report.last >= entries.through)
-        || survey.check_no_commit_is_lost(facts).is_ok()
-}
-
-/// Gives up the entries in doubt that were never committed. After a power loss of all members, nobody may have them.
-fn narrow_doubt(doubt: Doubt, facts: &Facts, survey: &Survey) -> (State, Action) {
-    let last = survey.last_entry(facts);
-    let narrowed = doubt.up_to(last);
-    // If a voter has failed since the acceptance, more may be at stake than the operator has agreed to.
-    let is_accepted = facts.accepted_after.is_some_and(|remaining| last >= remaining);
-
-    let next = match survey.check_no_commit_is_lost(facts) {
-        Ok(()) => narrowed,
-        // Other members in doubt then no longer count this one as damaged.
-        Err(Reason::SilentVoter | Reason::LostAfter(_)) if is_accepted => {
-            Doubt { is_damage: false, ..narrowed }
-        }
-        Err(reason) => return (State::InDoubt(doubt), Action::Wait(reason)),
-    };
-    (State::InDoubt(next), Action::Wait(Reason::CatchingUp))
-}
-
-/// Decides whether a frozen member may end its process. That destroys the deleted files which the process has open.
-fn thaw(facts: &Facts, directory: Directory, survey: &Survey) -> (State, Action) {
-    let is_safe_elsewhere = survey.has_healthy_majority(facts);
-    let action = match directory {
-        Directory::Complete => Action::Restart,
-        _ if facts.has_data && survey.is_removed(facts) => Action::Refuse(Refusal::Removed),
-        Directory::Foreign => Action::Wait(Reason::ForeignFiles),
-        _ if !facts.has_data => Action::Restart,
-        _ if !is_safe_elsewhere => Action::Wait(Reason::OnlyCopy),
-        Directory::Incomplete => Action::Restart,
-        Directory::Gone if facts.may_replace => return (State::Rejoining, Action::Restart),
-        Directory::Gone => Action::Wait(Reason::ReplacementForbidden(facts.member)),
-    };
-    (State::Frozen, action)
 }

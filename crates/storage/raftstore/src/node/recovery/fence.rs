@@ -2,11 +2,10 @@
 //!
 //! A member needs a moment to notice that somebody has emptied its directory, restored a backup into it, or mounted a
 //! volume over it. A new snapshot or a purge of the log in that moment would change the other files. So each operation
-//! that creates, renames or removes a file first checks `member.json` and the stamps.
+//! that creates, renames or removes a file first checks `member.json`.
 //! Writes to open files need no check, and stay as fast as they are.
 
 use super::Recovery;
-use super::stamps::Stamps;
 use crate::disk::{Disk, DiskError, Volume};
 use crate::files::{File, Files};
 use crate::node::{DataDir, DataDirError, MemberFile, Part};
@@ -18,8 +17,6 @@ use std::sync::Arc;
 struct Fenced<T: ?Sized> {
     inner: Arc<T>,
     member_file: Arc<MemberFile>,
-    /// `None` for the log and the small files, which have no stamps.
-    stamps: Option<Arc<Stamps>>,
 }
 
 impl Recovery {
@@ -28,7 +25,6 @@ impl Recovery {
         Arc::new(Fenced {
             inner: Arc::clone(&self.data_dir),
             member_file: Arc::clone(&self.member_file),
-            stamps: Some(Arc::clone(&self.stamps)),
         })
     }
 }
@@ -36,23 +32,9 @@ impl Recovery {
 impl<T: ?Sized> Fenced<T> {
     fn checked(&self) -> io::Result<&T> {
         self.member_file.check_owner()?;
-        if let Some(stamps) = &self.stamps {
-            stamps.check().map_err(io::Error::other)?;
-        }
         Ok(&self.inner)
     }
 
-    /// Runs a step that can give the part a new snapshot or state database, and stamps that. The outer error is that of
-    /// the fence.
-    fn stamping<R>(&self, step: impl FnOnce(&T) -> R) -> io::Result<R> {
-        let inner = self.checked()?;
-        let Some(stamps) = &self.stamps else { return Ok(step(inner)) };
-
-        stamps.remove_unused().map_err(io::Error::other)?;
-        let outcome = step(inner);
-        stamps.update();
-        Ok(outcome)
-    }
 }
 
 impl Fenced<dyn DataDir> {
@@ -61,8 +43,8 @@ impl Fenced<dyn DataDir> {
         self.checked().map_err(|source| DataDirError::Io { path: self.path(), source })
     }
 
-    fn fence<T: ?Sized>(&self, inner: Arc<T>, stamps: Option<Arc<Stamps>>) -> Arc<Fenced<T>> {
-        Arc::new(Fenced { inner, member_file: Arc::clone(&self.member_file), stamps })
+    fn fence<T: ?Sized>(&self, inner: Arc<T>) -> Arc<Fenced<T>> {
+        Arc::new(Fenced { inner, member_file: Arc::clone(&self.member_file) })
     }
 }
 
@@ -72,19 +54,23 @@ impl DataDir for Fenced<dyn DataDir> {
     }
 
     fn files(&self) -> Arc<dyn Files> {
-        self.fence(self.inner.files(), None)
+        self.fence(self.inner.files())
+    }
+
+    fn names(&self, part: Part) -> Result<Vec<String>, DataDirError> {
+        self.inner.names(part)
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(self.fence(self.checked_directory()?.log_files()?, None))
+        Ok(self.fence(self.checked_directory()?.log_files()?))
     }
 
     fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(self.fence(self.checked_directory()?.snapshot_files()?, self.stamps.clone()))
+        Ok(self.fence(self.checked_directory()?.snapshot_files()?))
     }
 
     fn volume(&self, cache_bytes: u64) -> Result<Arc<dyn Volume>, DataDirError> {
-        Ok(self.fence(self.checked_directory()?.volume(cache_bytes)?, self.stamps.clone()))
+        Ok(self.fence(self.checked_directory()?.volume(cache_bytes)?))
     }
 
     fn free(&self) -> io::Result<u64> {
@@ -110,12 +96,7 @@ impl Files for Fenced<dyn Files> {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.stamping(|files| {
-            if let Some(stamps) = &self.stamps {
-                stamps.announce_snapshot(to);
-            }
-            files.rename(from, to)
-        })?
+        self.checked()?.rename(from, to)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -134,15 +115,12 @@ impl Fenced<dyn Volume> {
 }
 
 impl Volume for Fenced<dyn Volume> {
-    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
-        self.checked_volume()?.open()
+    fn open(&self, skipped: usize) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+        self.checked_volume()?.open(skipped)
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
-        if let Some(number) = self.member_file.contents().highest.get(&Part::State) {
-            self.inner.continue_after(*number);
-        }
-        self.stamping(Volume::create).map_err(|error| unchangeable(&error))?
+        self.checked_volume()?.create()
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {

@@ -2,15 +2,14 @@
 
 use super::survey::{Address, Listing, Report, Survey};
 use super::{Facts, MemberKey, Recovery};
-use crate::log::EntryId;
 use crate::node::identity::{AddTime, member_id, token_hash};
-use crate::raft::{Member, Peer, PeerError, Rejection};
+use crate::raft::{Member, Peer, PeerError, Rejection, read_member};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use pintle_wire::pintle::peer::change_membership_request::Change;
-use pintle_wire::pintle::peer::{self as wire, IntroduceResponse, LogStatus, MemberPart};
-use pintle_wire::pintle::raft::{self as raft_wire, LogId, Vote};
+use pintle_wire::pintle::peer::{self as wire, IntroduceResponse, MemberPart};
+use pintle_wire::pintle::raft as raft_wire;
 use std::sync::Arc;
 use tokio::time::timeout;
 
@@ -20,9 +19,8 @@ const CONFIRMATION_ELECTIONS: u32 = 3;
 /// When a survey asks the members to confirm their reports with a quorum. That is slow while there is no quorum.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Confirm {
-    Always,
     /// For a directory that looks for an ID.
-    IfAddressIsListed,
+    Always,
     /// For a member that may have been removed.
     IfIdIsMissing,
 }
@@ -44,14 +42,9 @@ impl Recovery {
         let named = self.ask(known, &facts, &mut survey).await;
         self.ask(named, &facts, &mut survey).await;
 
-        let is_id_missing =
-            survey.latest(&facts).is_some_and(|latest| latest.listing(facts.member).is_none());
         let is_wanted = |report: &Report| match confirm {
-            Confirm::Always => report.cluster == facts.cluster,
-            Confirm::IfAddressIsListed => {
-                report.members.iter().any(|listing| listing.address == facts.address)
-            }
-            Confirm::IfIdIsMissing => report.cluster == facts.cluster && is_id_missing,
+            Confirm::Always => report.is_of_meant_cluster(&facts),
+            Confirm::IfIdIsMissing => report.cluster == facts.cluster && !report.has_member(facts.member),
         };
         let wanted = survey
             .reports
@@ -72,7 +65,7 @@ impl Recovery {
     ) -> Vec<Vec<String>> {
         members.retain(|urls| Address::of(urls) != facts.address);
         members.retain(|urls| survey.urls.insert(Address::of(urls), urls.clone()).is_none());
-        let requests: Vec<_> = members.iter().map(|urls| self.introduce(urls)).collect();
+        let requests: Vec<_> = members.iter().map(|urls| self.transport.introduce(urls)).collect();
 
         let mut named = Vec::new();
         for (urls, response) in members.iter().zip(join_all(requests).await) {
@@ -89,35 +82,8 @@ impl Recovery {
         named
     }
 
-    /// A release before 0.3.0 does not report its log, but its response to a pre-vote has its last entry.
-    async fn introduce(&self, urls: &[String]) -> Result<IntroduceResponse, PeerError> {
-        let mut response = self.transport.introduce(urls).await?;
-        let responder =
-            response.members.iter().find(|member| Address::of(&member.peer_urls) == Address::of(urls));
-        let (None, Some(responder)) = (&response.log, responder) else { return Ok(response) };
-
-        let mut log = LogStatus { member: responder.id, ..LogStatus::default() };
-        let own = self.identity();
-        if self.state().is_in_raft() && response.members.iter().any(|member| member.id == own.member) {
-            // Nobody changes its state for term 0.
-            let vote = Some(Vote { term: 0, node: own.member, committed: false });
-            let peer =
-                self.connect(MemberKey { cluster: own.cluster, member: own.member }, responder.id, urls);
-            log.last =
-                peer.vote(wire::VoteRequest { vote, pre_vote: true, ..Default::default() }).await?.last;
-        }
-        response.log = Some(log);
-        Ok(response)
-    }
-
-    pub(super) fn report(&self, address: Address, response: &IntroduceResponse) -> Report {
+    fn report(&self, address: Address, response: &IntroduceResponse) -> Report {
         let log = response.log.clone().unwrap_or_default();
-        let mut voter_sets: Vec<Vec<u64>> = log.voter_sets.into_iter().map(|voters| voters.nodes).collect();
-        if voter_sets.is_empty() {
-            let all = response.members.iter().map(|member| member.id);
-            voter_sets.push(if log.voters.is_empty() { all.collect() } else { log.voters });
-        }
-
         Report {
             address,
             cluster: response.cluster,
@@ -125,11 +91,7 @@ impl Recovery {
             has_same_token: log.token_hash == token_hash(&self.identity().token),
             is_fresh: response.fresh,
             is_in_raft: !log.is_unproven,
-            awaits_log: log.awaits_log,
-            last: log.last.map(entry_id).unwrap_or_default(),
-            damaged_through: log.damaged_through.map(entry_id),
             members: response.members.iter().map(listing).collect(),
-            voter_sets,
             is_confirmed: false,
         }
     }
@@ -146,18 +108,21 @@ impl Recovery {
         }
     }
 
-    /// Marks an ID as used. The next survey shows whether that has happened.
+    /// Records this directory as the owner of an unused ID. The next survey shows whether that has happened.
     pub(super) async fn claim(&self, key: MemberKey, survey: &Survey) -> Result<(), PeerError> {
-        *self.claimed.lock() = Some(key.member);
+        let claimant = self.member_file.contents().claimant.expect("a directory stores its number before it claims");
         let member = raft_wire::Member {
             id: key.member,
             name: self.options.name.clone(),
             peer_urls: self.peer_urls().to_vec(),
             understands: self.options.resource_limits.supported_cluster_version(),
+            claimant,
             ..raft_wire::Member::default()
         };
         let leader = self.find_leader(key, survey).await?;
-        self.change(key, leader, survey, Change::Update(member)).await
+        self.change(key, leader, survey, Change::Update(member)).await?;
+        *self.claimed.lock() = Some(key.member);
+        Ok(())
     }
 
     /// Replaces a member by a learner with an unused ID. The next survey shows whether that has happened.
@@ -167,38 +132,7 @@ impl Recovery {
         let new = member_id(self.peer_urls(), &self.options.token, Some(added));
         let leader = self.find_leader(old, survey).await?;
 
-        let replacement = Change::Replace(wire::Replacement { old: old.member, new });
-        match self.change(old, leader, survey, replacement).await {
-            Err(PeerError::Rejected(Rejection::Invalid(_))) => {
-                self.remove_and_add(old, new, leader, survey).await
-            }
-            outcome => outcome,
-        }
-    }
-
-    /// A leader before 0.4.0 needs two requests. If the second one fails, an operator has to add the member, because
-    /// nothing then tells this removal from one that the operator has wanted.
-    async fn remove_and_add(
-        &self,
-        old: MemberKey,
-        new: u64,
-        leader: &Report,
-        survey: &Survey,
-    ) -> Result<(), PeerError> {
-        let member =
-            raft_wire::Member { id: new, peer_urls: self.peer_urls().to_vec(), ..Default::default() };
-        let was_voter = leader.voter_sets.concat().contains(&old.member);
-        self.change(old, leader, survey, Change::Remove(old.member)).await?;
-
-        // The leader accepts changes only from members, and the old ID no longer is one.
-        let sender = MemberKey { member: leader.member, ..old };
-        self.change(
-            sender,
-            leader,
-            survey,
-            if was_voter { Change::Add(member) } else { Change::AddLearner(member) },
-        )
-        .await
+        self.change(old, leader, survey, Change::Replace(wire::Replacement { old: old.member, new })).await
     }
 
     /// Only the leader returns a read index.
@@ -233,7 +167,7 @@ impl Recovery {
         if refused.is_empty() { Ok(()) } else { Err(PeerError::Rejected(Rejection::Unavailable(refused))) }
     }
 
-    pub(super) fn connect(&self, sender: MemberKey, to: u64, urls: &[String]) -> Arc<dyn Peer> {
+    fn connect(&self, sender: MemberKey, to: u64, urls: &[String]) -> Arc<dyn Peer> {
         let member = Member { peer_urls: urls.to_vec(), ..Member::default() };
         self.transport.peers(sender.cluster, sender.member).peer(to, &member)
     }
@@ -243,11 +177,9 @@ fn listing(member: &raft_wire::Member) -> Listing {
     Listing {
         id: member.id,
         address: Address::of(&member.peer_urls),
-        is_used: member.understands != 0 || !member.client_urls.is_empty(),
+        is_used: read_member(member.clone()).is_used(),
         was_added: member.name.is_empty(),
+        claimant: Some(member.claimant).filter(|claimant| *claimant != 0),
     }
 }
 
-fn entry_id(id: LogId) -> EntryId {
-    EntryId { term: id.term, index: id.index }
-}

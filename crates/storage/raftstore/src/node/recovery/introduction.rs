@@ -1,78 +1,51 @@
-//! What a member says about itself in the survey of another one, while it runs and while it waits for its log.
+//! What a running member says about itself in the survey of another one.
 
-use super::{Loss, Recovery, State};
-use crate::log::EntryId;
+use super::State;
 use crate::node::Inner;
 use crate::node::identity::token_hash;
-use crate::raft::{self, Doubt, wire_member};
-use crate::store::Store;
-use pintle_wire::pintle::peer::{IntroduceResponse, LogStatus};
+use crate::raft::{PeerError, Rejection, members, wire_member};
+use pintle_wire::pintle::peer::{IntroduceResponse, LogStatus, MembersResponse};
 use pintle_wire::pintle::raft::{LogId, Voters};
-use std::collections::BTreeSet;
-use std::io;
+use std::sync::Arc;
 
 impl Inner {
-    /// The introduction of a running member.
+    /// Says who this member is, and which members it knows.
     pub(in crate::node) fn introduce(&self) -> IntroduceResponse {
-        let state = self.recovery.state();
-        let position = self.consensus.log_position();
-        let damage = state.doubt().filter(|doubt| doubt.is_damage);
-        let log = self.recovery.log_status(position.last, self.consensus.voter_sets(), damage);
+        let last = self.consensus.log_position().last;
+        let voter_sets = self.consensus.voter_sets().into_iter();
+        let log = LogStatus {
+            member: self.identity.member,
+            last: Some(LogId { term: last.term, index: last.index }),
+            voter_sets: voter_sets.map(|nodes| Voters { nodes: nodes.into_iter().collect() }).collect(),
+            is_unproven: !self.recovery.is_in_raft(),
+            token_hash: token_hash(&self.identity.token),
+        };
 
         IntroduceResponse {
             cluster: self.identity.cluster,
             members: self.known_members().iter().map(|known| wire_member(known.id, &known.member)).collect(),
-            fresh: !self.has_entries()
-                && matches!(state, State::New | State::Member)
-                && !self.facts().has_data,
+            fresh: matches!(self.recovery.state(), State::New | State::Member) && !self.facts().has_data,
             no_space: self.disk_quota.is_full(),
-            log: Some(LogStatus { member: self.identity.member, term: position.term, ..log }),
+            log: Some(log),
         }
+    }
+
+    /// Returns the members, once a quorum has confirmed that this member has every committed entry. The member that
+    /// asks may then move its own copy aside, so this one checks that its files have not been deleted, too.
+    pub(in crate::node) async fn confirm_members(self: &Arc<Self>) -> Result<MembersResponse, PeerError> {
+        self.reads.linearize().await.map_err(unavailable)?;
+        let missing = self.on_disk(Inner::missing_file).await.map_err(unavailable)?;
+        if missing.is_some() || !self.recovery.is_in_raft() {
+            return Err(unavailable("its files are damaged or gone"));
+        }
+
+        // Use the applied membership: one that is only in the log may still be dropped.
+        let (_, membership) = self.store.membership().ok_or_else(|| unavailable("it does not know any members"))?;
+        let confirmed = members(membership).map_err(unavailable)?;
+        Ok(MembersResponse { members: confirmed.iter().map(|(id, member)| wire_member(*id, member)).collect() })
     }
 }
 
-impl Recovery {
-    /// The introduction of a member that has not opened its log. It names only what the member would still have if it
-    /// gave that log up: the entries and the membership of its state, if it can read one.
-    pub(super) fn introduce_without_log(
-        &self,
-        store: Option<&Store>,
-        loss: Loss,
-    ) -> io::Result<IntroduceResponse> {
-        let mut members = Vec::new();
-        let mut voter_sets = Vec::new();
-        if let Some((_, membership)) = store.and_then(Store::membership) {
-            members
-                .extend(raft::members(membership.clone())?.iter().map(|(id, known)| wire_member(*id, known)));
-            voter_sets = raft::voter_sets(membership)?;
-        }
-
-        let applied = store.and_then(Store::applied).unwrap_or_default();
-        let damage = loss.doubt_in(self.state());
-        let log = LogStatus { awaits_log: true, ..self.log_status(applied, voter_sets, damage) };
-        Ok(IntroduceResponse {
-            cluster: self.identity().cluster,
-            members,
-            log: Some(log),
-            ..Default::default()
-        })
-    }
-
-    fn log_status(&self, last: EntryId, voter_sets: Vec<BTreeSet<u64>>, damage: Option<Doubt>) -> LogStatus {
-        let identity = self.identity();
-        let wire = |id: EntryId| LogId { term: id.term, index: id.index };
-        LogStatus {
-            member: identity.member,
-            last: Some(wire(last)),
-            voters: voter_sets.iter().flatten().copied().collect(),
-            voter_sets: voter_sets
-                .into_iter()
-                .map(|nodes| Voters { nodes: nodes.into_iter().collect() })
-                .collect(),
-            damaged_through: damage.map(|doubt| wire(doubt.through)),
-            is_unproven: !self.state().is_in_raft(),
-            token_hash: token_hash(&identity.token),
-            ..LogStatus::default()
-        }
-    }
+pub(super) fn unavailable(why: impl std::fmt::Display) -> PeerError {
+    PeerError::Rejected(Rejection::Unavailable(why.to_string()))
 }

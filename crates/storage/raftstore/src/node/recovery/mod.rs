@@ -1,46 +1,60 @@
-//! Recovery from a data directory that is new, damaged, outdated or gone. It keeps four rules:
+//! Recovery from a data directory that is new, damaged, outdated or gone. It promises what Raft does, and no more:
 //!
-//! 1. If one intact copy of each committed entry exists, the cluster keeps it. Otherwise it stops and says so.
-//! 2. A member destroys nothing until the data is known to be safe elsewhere.
-//! 3. One member ID belongs to one directory, for ever.
-//! 4. A member does not guess what the operator meant.
+//! **While a majority of the voters has whole directories, the cluster serves and loses nothing. Without one, no member
+//! that is not whole deletes or overwrites anything, and one offline procedure saves the newest data.**
 //!
 //! ```text
-//! identify, open   events of a start          decision       (state, event) -> (state, action), a pure function
-//! running          events of a running member survey         what the other members say, as plain data
-//! frozen           after damage was found     inquiry        the requests to the other members
-//! fence            no writes to other files   introduction   what this member tells the others
-//! stamps           which files are its own    advice         what a waiting member tells the operator
+//! inspection   whether a directory is whole    decision       (state, event) -> (state, action), a pure function
+//! start, open  events of a start               survey         what the other members say, as plain data
+//! running      events of a running member      inquiry        the requests to the other members
+//! frozen       after damage was found          introduction   what this member tells the others
+//! fence        no writes to other files        advice         what a member tells the operator
 //! ```
+//!
+//! Invariants:
+//! 1. Only a whole directory takes part in Raft, and it always does, also without a quorum.
+//! 2. One member ID belongs to one directory. The membership records its claimant before the directory stores the ID.
+//! 3. A directory that is not whole stays as it is until a majority confirms the membership. It moves its files aside
+//!    only when it has a new ID.
+//! 4. An empty directory or log is no evidence of a loss. Its member rejoins only when it is told to.
+//! 5. No state database and no snapshot has an entry that the log has not synced.
+//!
+//! Members never negotiate a loss. That is left to [the offline procedure](crate::backup::accept_loss).
 
 mod advice;
 mod decision;
 mod fence;
-mod fetch;
 mod frozen;
-mod identify;
 mod inquiry;
+pub(crate) mod inspection;
 mod introduction;
-pub(crate) mod open;
+mod open;
 mod running;
-pub(crate) mod stamps;
+mod start;
 mod survey;
 
-pub use decision::{Action, Directory, Event, Facts, Loss, MemberKey, Reason, Refusal, State, decide};
-pub use stamps::Leftover;
+pub(super) use advice::advice_when_gone;
+pub use decision::{Action, Directory, Event, Facts, MemberKey, Reason, Refusal, State, decide};
 pub use survey::{Address, Listing, Report, Survey};
 
 use super::identity::{Identity, cluster_id, member_id};
 use super::member_file::{MemberFile, RecordedPeers};
 use super::start::initial_members;
 use super::{DataDir, DataDirError, Options, Part};
+use crate::compression::Compression;
 use crate::executor;
+use crate::files::remove_if_exists;
 use crate::raft::{Member, Transport};
+use frozen::Damage;
 use parking_lot::Mutex;
-use stamps::Stamps;
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::io;
+use std::sync::Arc;
 use tokio::sync::{Notify, watch};
+
+/// The empty file with which an installer or an operator lets a member rejoin once, as `--replace-lost-member` always
+/// does. It is in the data directory, so a volume that is not mounted takes it along.
+pub const CONSENT_FILE: &str = "replace-lost-member";
 
 /// The state of recovery in one process, and what is needed to act on its decisions.
 #[derive(Debug)]
@@ -50,7 +64,11 @@ pub(super) struct Recovery {
     /// The directory without its fence.
     data_dir: Arc<dyn DataDir>,
     pub(super) member_file: Arc<MemberFile>,
-    stamps: Arc<Stamps>,
+    /// Whether the directory had its `member.json` before this start.
+    had_identity: bool,
+    /// See [`Facts::may_replace`].
+    may_replace: bool,
+    compression: Compression,
     state: watch::Sender<State>,
     /// Held from a decision until its state is stored, so that `member.json` gets the states in their order.
     deciding: tokio::sync::Mutex<()>,
@@ -58,8 +76,8 @@ pub(super) struct Recovery {
     claimed: Mutex<Option<u64>>,
     /// The last advice that this member has logged.
     last_advice: Mutex<Option<String>>,
-    /// The first damage that the running member has found.
-    damage: OnceLock<(Part, String)>,
+    /// The first damage that the running member has found. It leaves Raft then, whatever its state.
+    damage: watch::Sender<Option<Damage>>,
     /// Notified for [`Event::Contacted`].
     contacted: Notify,
 }
@@ -73,26 +91,35 @@ impl Recovery {
     ) -> Result<Recovery, DataDirError> {
         let mut member_file = MemberFile::open(&*data_dir)?;
         member_file.since_epoch = options.since_epoch;
-        member_file.process = Some(executor::random().unwrap_or_else(rand_of_openraft::random));
+        member_file.process = Some(random());
         let member_file = Arc::new(member_file);
+        let has_consent = data_dir.names(Part::Member)?.iter().any(|name| name == CONSENT_FILE);
+        let compressed = Arc::clone(&member_file);
 
         Ok(Recovery {
             options: Options { directory: data_dir.path(), ..options.clone() },
             transport: transport.share(),
-            stamps: Arc::new(Stamps::new(&*data_dir, Arc::clone(&member_file))),
             data_dir,
+            had_identity: member_file.identity().is_some(),
+            may_replace: options.replaces_lost_member || has_consent,
+            compression: Compression::new(move || compressed.record_compression().map_err(io::Error::other)),
             state: watch::Sender::new(member_file.state()),
             member_file,
             deciding: tokio::sync::Mutex::default(),
             claimed: Mutex::default(),
             last_advice: Mutex::default(),
-            damage: OnceLock::new(),
+            damage: watch::Sender::new(None),
             contacted: Notify::new(),
         })
     }
 
     pub(super) fn state(&self) -> State {
         *self.state.borrow()
+    }
+
+    /// Whether the member accepts entries, and responds to requests for its vote.
+    pub(super) fn is_in_raft(&self) -> bool {
+        self.state().is_in_raft() && self.damage.borrow().is_none()
     }
 
     /// Waits for a state that passes `test`. It waits for ever if the member is dropped.
@@ -126,26 +153,34 @@ impl Recovery {
         &self.options.members[&self.options.name]
     }
 
-    /// The facts that don't depend on the log.
+    /// The facts that `member.json` and the flags show.
     fn facts(&self) -> Facts {
+        self.facts_with(false)
+    }
+
+    /// The same for a member whose log or state `has_entries`.
+    fn facts_with(&self, has_entries: bool) -> Facts {
         let Identity { cluster, member, .. } = self.identity();
         let contents = self.member_file.contents();
-        let initial_members = if contents.has_founded_alone() { 1 } else { self.options.members.len() };
-        let peers = contents.peers.unwrap_or_default();
+        // Only a member that has been in a cluster knows its peers.
+        let has_data = has_entries || contents.peers.is_some();
+        // The data of a cluster that has never had another member must not join one, whatever the flags say now.
+        let has_founded_alone = self.state() == State::Alone || (self.state() == State::Contested && has_data);
+        let initial_members = if has_founded_alone { 1 } else { self.options.members.len() };
+        let is_added = self.options.existing && !has_founded_alone;
 
         Facts {
             cluster,
             member,
             address: Address::of(self.peer_urls()),
             initial_members,
-            is_added: self.options.existing,
-            may_replace: self.options.replaces_lost_member,
-            // Only a member that has been in a cluster knows its peers.
-            has_data: !peers.urls.is_empty(),
+            is_sole_member: contents.peers.map_or(initial_members == 1 && !is_added, |peers| peers.urls.is_empty()),
+            is_added,
+            may_replace: self.may_replace,
+            is_restarted: self.options.is_restarted,
+            has_data,
+            claimant: contents.claimant,
             claimed: *self.claimed.lock(),
-            recorded_peers: peers.urls.into_keys().collect(),
-            recorded_index: peers.index,
-            accepted_after: None,
         }
     }
 
@@ -156,34 +191,69 @@ impl Recovery {
             Action::Replace(key) => self.replace(key, survey).await,
             _ => Ok(()),
         };
-        outcome.map_err(|error| format!("the leader has not given it an ID yet: {error}"))
+        outcome.map_err(|error| format!("The leader has not given it an ID yet: {error}"))
     }
 
-    /// Stores the ID that this member has claimed, with the members that have confirmed the claim. Blocks.
-    fn adopt(&self, key: MemberKey, survey: &Survey) -> Result<(), DataDirError> {
-        let confirmed =
-            survey.reports.iter().filter(|report| report.is_confirmed && report.cluster == key.cluster);
-        let listings = confirmed.flat_map(|report| &report.members);
-        let urls =
-            listings.filter_map(|listing| Some((listing.id, survey.urls.get(&listing.address)?.clone())));
-        // No membership before the one that has added this ID names it, so a replay of those can't make it a voter.
-        let peers = RecordedPeers { index: 0, urls: urls.collect() };
+    /// Stores a state, and enters it. Only for a start: a running member also has to tell consensus. Blocks.
+    fn enter_durably(&self, state: State) -> Result<(), DataDirError> {
+        self.store_state(state)?;
+        self.state.send_replace(state);
+        Ok(())
+    }
 
-        let identity = Identity { cluster: key.cluster, member: key.member, ..self.identity() };
+    /// Stores a state. A directory that begins to rejoin draws a new number, so that no earlier claim counts. Blocks.
+    fn store_state(&self, state: State) -> Result<(), DataDirError> {
+        let identity = self.identity();
         self.member_file.change(|contents| {
+            let begins_to_rejoin = state == State::Rejoining && contents.state != state;
+            if begins_to_rejoin || (!state.is_in_raft() && contents.claimant.is_none()) {
+                contents.claimant = Some(random().max(1));
+            }
             contents.set_identity(&identity);
-            contents.set_state(State::Member);
-            contents.peers = Some(peers);
+            contents.state = state;
         })?;
 
-        if self.state() == State::Rejoining {
+        if state.is_in_raft() { self.use_up_consent() } else { Ok(()) }
+    }
+
+    /// Stores the ID that this start has claimed, and enters Raft with it. Blocks.
+    fn adopt(&self, key: MemberKey, survey: &Survey) -> Result<(), DataDirError> {
+        self.store_id(key, survey)?;
+        if self.state.send_replace(State::Member) == State::Rejoining {
             let damage = format!(
-                "the data directory was empty or outdated, so this member has rejoined with the new ID {:x}; make sure \
-                 that its disk is mounted",
+                "the data directory was empty, damaged or outdated, so this member has rejoined with the new ID {:x}",
                 key.member
             );
             self.member_file.note_repair(Part::Log, &damage);
         }
         Ok(())
     }
+
+    /// Stores the ID that this member has claimed, with the members that have confirmed the claim. Blocks.
+    fn store_id(&self, key: MemberKey, survey: &Survey) -> Result<(), DataDirError> {
+        let confirmed = survey.reports.iter().filter(|report| report.is_confirmed && report.cluster == key.cluster);
+        let listings = confirmed.flat_map(|report| &report.members);
+        let urls = listings.filter_map(|listing| Some((listing.id, survey.urls.get(&listing.address)?.clone())));
+        // The member is about to apply all memberships, from the first one on.
+        let peers = RecordedPeers { index: 0, urls: urls.collect() };
+
+        let identity = Identity { cluster: key.cluster, member: key.member, ..self.identity() };
+        self.member_file.change(|contents| {
+            contents.set_identity(&identity);
+            contents.state = State::Member;
+            contents.claimant = None;
+            contents.peers = Some(peers);
+        })?;
+        self.use_up_consent()
+    }
+
+    /// Removes the [`CONSENT_FILE`] of a directory that has its ID, so that it does not cover a later mishap. Blocks.
+    fn use_up_consent(&self) -> Result<(), DataDirError> {
+        let removed = remove_if_exists(&*self.data_dir.files(), CONSENT_FILE);
+        removed.map_err(|source| DataDirError::Io { path: self.data_dir.path().join(CONSENT_FILE), source })
+    }
+}
+
+fn random() -> u64 {
+    executor::random().unwrap_or_else(rand_of_openraft::random)
 }

@@ -5,9 +5,8 @@
 
 use super::error::{ended, stopped};
 use super::{Consensus, ConsensusError};
-use crate::log::EntryId;
 use crate::raft::types::{Config, Instant, Runtime, Vote};
-use crate::raft::{Doubt, PeerError, Rejection};
+use crate::raft::{PeerError, Rejection};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{AsyncRuntime, Instant as _, RaftState, ServerState};
 use rand_of_openraft::RngExt;
@@ -147,7 +146,6 @@ pub enum DiskStall {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Participation {
     elections_disabled: bool,
-    doubt: Option<Doubt>,
     disk_stall: Option<DiskStall>,
 }
 
@@ -167,18 +165,9 @@ impl Participation {
         self.check_log_writable()
     }
 
-    /// Rejects a candidate whose log ends at `last` if this member may have acknowledged a later entry.
-    pub(super) fn check_candidate(self, last: EntryId) -> Result<(), PeerError> {
-        if self.doubt.is_some_and(|doubt| last < doubt.through) {
-            return Err(unavailable("it may have lost entries that the candidate lacks".to_owned()));
-        }
-        Ok(())
-    }
-
     pub(super) fn check_may_lead(self) -> Result<(), PeerError> {
         match self.disk_stall {
             Some(stall) => Err(unavailable(stall.to_string())),
-            None if self.doubt.is_some() => Err(unavailable("it may have lost entries".to_owned())),
             None => self.check_may_vote(),
         }
     }
@@ -193,17 +182,6 @@ impl Consensus {
     /// Makes this member vote and start elections again.
     pub fn enable_elections(&self) {
         self.participation.lock().elections_disabled = false;
-    }
-
-    /// Sets the entries that this member may have lost. Meanwhile it does not become the leader, and votes only for
-    /// candidates that have them.
-    pub fn set_doubt(&self, doubt: Option<Doubt>) {
-        self.participation.lock().doubt = doubt;
-    }
-
-    /// The entries that this member may have lost.
-    pub fn doubt(&self) -> Option<Doubt> {
-        self.participation.lock().doubt
     }
 
     /// Sets whether the disk is stalled. Meanwhile this member does not become the leader.

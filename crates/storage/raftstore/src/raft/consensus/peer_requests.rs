@@ -14,7 +14,7 @@ use super::{Consensus, ConsensusError, LogFault};
 use crate::executor;
 use crate::log::{EntryId, LogReader};
 use crate::raft::LogPosition;
-use crate::raft::salvage::read_id;
+use crate::raft::continuation::read_id;
 use crate::raft::types::{LogId, Vote};
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -70,8 +70,6 @@ impl Consensus {
             }
         });
 
-        // A doubt begins only at a start. It may end while this stream still reports what was missing.
-        let is_in_doubt = self.doubt().is_some();
         let consensus = self.clone();
         let responses = self.respond_in_order(checked.boxed()).map(move |result| {
             response_counter.count();
@@ -79,14 +77,12 @@ impl Consensus {
             // Raft assumes that an acknowledged entry is never lost. The leader may have committed it on that basis.
             if let Ok(Err(AppendError::Conflict { log_id: missing, .. })) = &result
                 && missing.index < acknowledged.load(Ordering::SeqCst)
-                && !is_in_doubt
             {
                 consensus.log_fault.send_replace(Some(LogFault::Reverted));
             }
 
             match result {
                 Ok(result) => Ok(wire::AppendResponse {
-                    is_in_doubt,
                     cannot_reach_leader: consensus.cannot_reach_leader(),
                     ..wire_appended(&result)
                 }),
@@ -200,8 +196,6 @@ impl Consensus {
         let pre_vote = request.pre_vote;
         let own_vote = self.inspect(|state| *state.vote_ref()).await.map_err(|error| unavailable(&error))?;
         let request = read_vote_request(request, own_vote).map_err(invalid_message)?;
-        let last = request.last_log_id.as_ref().map(entry_id).unwrap_or_default();
-        self.participation.lock().check_candidate(last)?;
 
         let is_outrun = pre_vote && self.outruns(request.vote.leader_id.voted_for).await;
 
