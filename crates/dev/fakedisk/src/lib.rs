@@ -8,7 +8,7 @@ pub use faulty::{LogWrites, PLENTY, ReadErrors, Space};
 use faulty::Faulty;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
 use pintle_raftstore::executor::Device;
-use pintle_raftstore::files::{Files, MemoryFiles};
+use pintle_raftstore::files::{Expendable, Files, MemoryFiles, Room, RoomMade};
 use pintle_raftstore::node::{DataDir, DataDirError, MemberFile, Part};
 use std::io;
 use std::path::PathBuf;
@@ -113,6 +113,14 @@ impl Disk {
         self.snapshots.list().unwrap_or_default().len()
     }
 
+    fn free_bytes(&self) -> u64 {
+        let mut used = self.space.reserved.load(Ordering::Relaxed);
+        if self.space.counts_files.load(Ordering::Relaxed) {
+            used += self.files_bytes();
+        }
+        self.space.free.load(Ordering::Relaxed).saturating_sub(used)
+    }
+
     /// What a restart keeps besides the files and the database. Faults end with it, except for an outage of reads.
     fn restarted(&self) -> Disk {
         Disk {
@@ -159,17 +167,22 @@ impl DataDir for Disk {
 
     fn free(&self) -> io::Result<u64> {
         self.space.measurements.fetch_add(1, Ordering::Relaxed);
-
-        let mut used = self.space.reserved.load(Ordering::Relaxed);
-        if self.space.counts_files.load(Ordering::Relaxed) {
-            used += self.files_bytes();
-        }
-        Ok(self.space.free.load(Ordering::Relaxed).saturating_sub(used))
+        Ok(self.free_bytes())
     }
 
     fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
         let reserved = if self.space.can_reserve { bytes } else { 0 };
         self.space.reserved.store(reserved, Ordering::Relaxed);
         Ok(reserved)
+    }
+
+    /// This disk has no history, and of the files that are set aside, only a snapshot takes space.
+    fn make_room(&self, wanted: Room, expendable: Expendable) -> io::Result<RoomMade> {
+        if expendable == Expendable::All && self.free_bytes() < wanted.bytes {
+            for name in self.snapshots.list()?.iter().filter(|name| name.ends_with("damaged")) {
+                self.snapshots.remove(name)?;
+            }
+        }
+        Ok(RoomMade { is_enough: self.free_bytes() >= wanted.bytes, expendable_bytes: 0 })
     }
 }

@@ -1,7 +1,9 @@
 //! The object store behind a URL: a directory, or S3 through the HTTP client of `transport`.
 
 use crate::error::{Error, Result};
+use crate::files::Location;
 use crate::format::FILE_BYTES_MAX;
+use crate::member::{HistoryDirectory, PACKS};
 use crate::refusal::Refusal;
 use bytes::Bytes;
 use http::StatusCode;
@@ -75,15 +77,15 @@ async fn put(store: &dyn ObjectStore, name: &str, payload: PutPayload) -> Result
 }
 
 /// With `creates`, a missing directory is created. A bucket must exist.
-pub(crate) fn open(url: &str, creates: bool) -> Result<Bucket> {
+pub(crate) fn open(url: &str, creates: bool) -> Result<Location> {
     // A value from a file or a Secret often ends with a line break.
     let url = url.trim_end_matches(['\r', '\n']);
     let has_scheme = url.split_once(':').is_some_and(|(start, _)| SCHEMES.contains(&&*start.to_lowercase()));
 
     match url.split_once("://") {
-        None if !url.is_empty() && !has_scheme => directory(Path::new(url), creates),
-        Some(("file", path)) if path.starts_with('/') => directory(Path::new(path), creates),
-        Some(("s3", location)) => s3(location, s3_settings()?),
+        None if !url.is_empty() && !has_scheme => local(Path::new(url), creates),
+        Some(("file", path)) if path.starts_with('/') => local(Path::new(path), creates),
+        Some(("s3", location)) => s3(location, s3_settings()?).map(Location::Bucket),
         _ => Err(Error::InvalidUrl),
     }
 }
@@ -128,7 +130,14 @@ fn with_sts_of(builder: AmazonS3Builder, endpoint: &str) -> AmazonS3Builder {
     builder
 }
 
-fn directory(path: &Path, creates: bool) -> Result<Bucket> {
+fn local(path: &Path, creates: bool) -> Result<Location> {
+    if path.join(PACKS).is_dir() {
+        return Ok(Location::History(Arc::new(HistoryDirectory::new(path))));
+    }
+    directory(path, creates).map(Location::Bucket)
+}
+
+pub(crate) fn directory(path: &Path, creates: bool) -> Result<Bucket> {
     let unusable = |source| Error::Directory { path: path.to_owned(), source };
     if creates {
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unusable)?;

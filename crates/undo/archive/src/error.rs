@@ -72,6 +72,14 @@ pub enum Error {
         /// What is wrong.
         reason: String,
     },
+    /// The files that an archiver continues are gone.
+    #[error("the member has deleted its history")]
+    Deleted,
+    /// The directory of a member's history was given to another archiver.
+    #[error(
+        "this is the history of a member, and only that member can write to it\nhelp: give the archive another URL"
+    )]
+    ReadOnly,
     /// Compression, a thread or the caller's visitor failed.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -139,6 +147,8 @@ impl Error {
                 | Error::UnknownFormat { .. }
                 | Error::NoIntactSegment(_)
                 | Error::InUse
+                | Error::Deleted
+                | Error::ReadOnly
         )
     }
 }

@@ -14,7 +14,8 @@ use crate::bucket::{self, Bucket};
 use crate::error::{Damage, Error, Result};
 use crate::format::{Compressed, Record, Segment};
 use crate::keys::{FORMAT, File, Keys};
-use crate::member::MemberFiles;
+use crate::manifest::Manifest;
+use crate::member::{HistoryDirectory, MemberFiles, PackWriter};
 use crate::summary::{Node, Summary};
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
@@ -35,7 +36,7 @@ pub(crate) const DIRECTORIES: [&str; 5] = [SNAPSHOTS, SEGMENTS, SUMMARIES, HEART
 /// Number of segments in a block. It is part of the format.
 pub(crate) const BLOCK: u64 = 128;
 /// Shows whether the bucket honors conditional writes.
-const CONDITION_CHECK: &str = "condition-check";
+pub(crate) const CONDITION_CHECK: &str = "condition-check";
 /// Number of files that are fetched at once.
 const READ_AHEAD: usize = 16;
 
@@ -50,7 +51,11 @@ pub struct Archive {
 /// Where the files of an archive are.
 pub(crate) enum Location {
     Bucket(Bucket),
-    /// On the disk of a storage member. Only that member writes them.
+    /// The history of the storage member in this process.
+    OwnHistory(Arc<PackWriter>),
+    /// The history of a storage member, read from its disk.
+    History(Arc<HistoryDirectory>),
+    /// The history of a storage member, read through storage.
     Member(MemberFiles),
 }
 
@@ -94,7 +99,7 @@ impl Archive {
     /// # Errors
     /// If the URL is invalid, the directory is missing, or S3 lacks credentials.
     pub fn open(url: &str, keys: Keys) -> Result<Archive> {
-        Ok(Archive::new(bucket::open(url, false)?, keys))
+        Ok(Archive::at(bucket::open(url, false)?, keys))
     }
 
     /// Like [`open`](Self::open), but creates a missing directory.
@@ -102,9 +107,10 @@ impl Archive {
     /// # Errors
     /// Those of [`open`](Self::open).
     pub fn open_or_create(url: &str, keys: Keys) -> Result<Archive> {
-        Ok(Archive::new(bucket::open(url, true)?, keys))
+        Ok(Archive::at(bucket::open(url, true)?, keys))
     }
 
+    #[cfg(test)]
     pub(crate) fn new(bucket: Bucket, keys: Keys) -> Archive {
         Archive::at(Location::Bucket(bucket), keys)
     }
@@ -120,8 +126,36 @@ impl Archive {
     fn writable_bucket(&self) -> Result<&Bucket> {
         match &*self.location {
             Location::Bucket(bucket) => Ok(bucket),
-            Location::Member(files) => Err(files.failure("only the member can write to it")),
+            Location::OwnHistory(_) | Location::History(_) | Location::Member(_) => Err(Error::ReadOnly),
         }
+    }
+
+    /// Whether it is the history of a member. That has only one archiver, and may lose its oldest files at any time.
+    pub(crate) fn is_history(&self) -> bool {
+        !matches!(*self.location, Location::Bucket(_))
+    }
+
+    /// Changes the packs on another thread, if this is the own history.
+    pub(crate) async fn change_packs(
+        &self,
+        change: impl FnOnce(&PackWriter) -> Result<()> + Send + 'static,
+    ) -> Result<()> {
+        let Location::OwnHistory(writer) = &*self.location else { return Ok(()) };
+        let writer = Arc::clone(writer);
+        blocking(move || change(&writer)).await
+    }
+
+    /// Takes the snapshots that a member has deleted out of the manifest of its history. Returns whether one is left.
+    pub(crate) async fn forget_deleted(&self, manifest: &mut Manifest) -> Result<bool> {
+        if !self.is_history() {
+            return Ok(true);
+        }
+
+        let existing = self.names(SNAPSHOTS).await?;
+        let oldest = manifest.snapshots().into_iter().find(|snapshot| existing.contains(&snapshot.name));
+        let Some(sequence) = oldest.map(|snapshot| snapshot.at.sequence) else { return Ok(false) };
+        manifest.drop_before(sequence);
+        Ok(true)
     }
 
     pub(crate) fn keys(&self) -> Arc<Keys> {
@@ -140,6 +174,10 @@ impl Archive {
     }
 
     pub(crate) async fn check_conditional_put(&self) -> Result<()> {
+        if let Location::OwnHistory(_) = *self.location {
+            return Ok(());
+        }
+
         self.writable_bucket()?.put_if_absent(CONDITION_CHECK, b"1".to_vec()).await?;
         if self.writable_bucket()?.put_if_absent(CONDITION_CHECK, b"2".to_vec()).await? {
             return Err(Error::NoConditionalPut);
@@ -168,7 +206,12 @@ impl Archive {
         let (id, file) = blocking(move || Ok(keys.encrypt(&own_name, format, encode()?))).await?;
 
         let size = file.len() as u64;
-        let is_new = self.writable_bucket()?.put_if_absent(&name, file).await?;
+        let is_new = if let Location::OwnHistory(writer) = &*self.location {
+            let writer = Arc::clone(writer);
+            blocking(move || writer.put_if_absent(&name, &file)).await?
+        } else {
+            self.writable_bucket()?.put_if_absent(&name, file).await?
+        };
         Ok(Created { id, key_id, size, is_new })
     }
 
@@ -180,6 +223,8 @@ impl Archive {
     async fn get(&self, name: &str) -> Result<Option<Bytes>> {
         let bucket = match &*self.location {
             Location::Bucket(bucket) => bucket,
+            Location::OwnHistory(writer) => return get_local(&writer.directory, name).await,
+            Location::History(history) => return get_local(history, name).await,
             Location::Member(files) => return files.get(name).await,
         };
         match bucket.store.get_opts(&Path::from(name), GetOptions::default()).await {
@@ -261,6 +306,8 @@ impl Archive {
     pub(crate) async fn names(&self, directory: &str) -> Result<Vec<String>> {
         let bucket = match &*self.location {
             Location::Bucket(bucket) => bucket,
+            Location::OwnHistory(writer) => return list_local(&writer.directory, directory).await,
+            Location::History(history) => return list_local(history, directory).await,
             Location::Member(files) => return files.names(directory).await,
         };
         let directory = Path::from(directory);
@@ -280,6 +327,12 @@ impl Archive {
 
     /// Another archiver may delete the same files.
     pub(crate) async fn delete(&self, names: Vec<String>) -> Result<()> {
+        if let Location::OwnHistory(_) = *self.location {
+            let delete =
+                move |packs: &PackWriter| Ok(names.iter().try_for_each(|name| packs.delete_loose(name))?);
+            return self.change_packs(delete).await;
+        }
+
         let paths: Vec<object_store::Result<Path>> = names.into_iter().map(Path::from).map(Ok).collect();
         let mut deletions = self.writable_bucket()?.store.delete_stream(stream::iter(paths).boxed());
         loop {
@@ -292,6 +345,9 @@ impl Archive {
     }
 
     pub(crate) async fn delete_snapshot(&self, snapshot: &str) -> Result<()> {
+        let name = snapshot.to_owned();
+        self.change_packs(move |packs| Ok(packs.delete_snapshot(&name)?)).await?;
+
         let directory = format!("{SNAPSHOTS}/{snapshot}");
         let files = self.names(&directory).await?;
         let names = files.iter().map(|file| format!("{directory}/{file}")).collect();
@@ -303,6 +359,7 @@ impl fmt::Debug for Archive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.location {
             Location::Bucket(bucket) => write!(f, "Archive({})", bucket.store),
+            Location::OwnHistory(_) | Location::History(_) => write!(f, "Archive(history)"),
             Location::Member(files) => write!(f, "Archive(member {})", files.member),
         }
     }
@@ -315,6 +372,16 @@ pub(crate) struct Created {
     pub(crate) size: u64,
     /// False if the name was taken, possibly by an earlier attempt of the same request.
     pub(crate) is_new: bool,
+}
+
+async fn get_local(history: &Arc<HistoryDirectory>, name: &str) -> Result<Option<Bytes>> {
+    let (history, name) = (Arc::clone(history), name.to_owned());
+    blocking(move || Ok(history.chunk(&name, 0, u64::MAX)?.map(|chunk| chunk.data))).await
+}
+
+async fn list_local(history: &Arc<HistoryDirectory>, directory: &str) -> Result<Vec<String>> {
+    let (history, directory) = (Arc::clone(history), directory.to_owned());
+    blocking(move || Ok(history.names(&directory)?)).await
 }
 
 fn decode_part(name: &str, file: File) -> Option<Compressed> {

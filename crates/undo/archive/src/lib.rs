@@ -34,7 +34,7 @@ pub use files::Archive;
 pub use format::Record;
 pub use keys::Keys;
 pub use manifest::{ClockJump, KeyUse, Moment, Position, Span};
-pub use member::{HistoryLimits, SpareBytes, keep_history};
+pub use member::{HistoryDirectory, HistoryLimits, MakeRoom, keep_history};
 pub use reader::{ArchiveKey, Progress, Reader, Scan, ScanEnd, Target, is_at_limit};
 pub use refusal::Refusal;
 pub use summary::Selection;

@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Free bytes that a write needs in addition to its content, and that opening a disk needs.
-pub(super) const FREE_MIN: u64 = 16 << 20;
+pub(crate) const FREE_MIN: u64 = 16 << 20;
 /// Free bytes that a write needs per byte of its content: sled writes values more than once.
 const FREE_PER_BYTE: u64 = 4;
 /// Pending bytes from which on a write is attempted even on a full disk. Normally the log, which needs space for the

@@ -19,6 +19,7 @@ mod separated;
 mod sled;
 
 pub(crate) use buffered::BufferedDisk;
+pub(crate) use buffered::FREE_MIN;
 pub use memory::{MemoryDisk, MemoryVolume};
 pub use sled::SledVolume;
 pub(crate) use sled::database_number;
@@ -200,12 +201,4 @@ pub trait Volume: Debug + Send + Sync {
     /// # Errors
     /// [`DiskError`].
     fn set_aside(&self) -> Result<String, DiskError>;
-
-    /// Removes the disk that was set aside, if there is one.
-    ///
-    /// # Errors
-    /// [`DiskError`].
-    fn remove_damaged(&self) -> Result<(), DiskError> {
-        Ok(())
-    }
 }

@@ -1,12 +1,17 @@
 //! File system access of the log and of snapshots, as traits, so that tests can simulate power loss, incomplete writes
 //! and errors.
 
+pub(crate) mod expendable;
 mod memory;
 pub(crate) mod permissions;
 pub(crate) mod removal;
 pub(crate) mod reserve;
+mod room;
 
+pub use expendable::{Expendable, RoomMade};
 pub use memory::MemoryFiles;
+pub(crate) use room::INODES_MIN;
+pub use room::Room;
 
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;

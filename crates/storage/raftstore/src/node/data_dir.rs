@@ -3,7 +3,7 @@
 use super::{Part, restore_guard};
 use super::local_data_dir::LocalDataDir;
 use crate::disk::{SledVolume, Volume};
-use crate::files::{Files, SystemFiles, reserve};
+use crate::files::{Expendable, Files, Room, RoomMade, SystemFiles, reserve};
 use std::fmt::Debug;
 use std::io;
 use std::path::PathBuf;
@@ -96,7 +96,7 @@ pub trait DataDir: Debug + Send + Sync {
     /// [`DataDirError`].
     fn volume(&self, cache_bytes: u64) -> Result<Arc<dyn Volume>, DataDirError>;
 
-    /// Free disk space in bytes.
+    /// Free disk space in bytes; 0 if the disk lacks inodes.
     ///
     /// # Errors
     /// I/O error.
@@ -110,6 +110,12 @@ pub trait DataDir: Debug + Send + Sync {
     fn set_reserve(&self, _bytes: u64) -> io::Result<u64> {
         Ok(0)
     }
+
+    /// Deletes files that the member can do without, but only as many as are needed for `wanted` to be free.
+    ///
+    /// # Errors
+    /// I/O error.
+    fn make_room(&self, wanted: Room, expendable: Expendable) -> io::Result<RoomMade>;
 }
 
 impl DataDir for LocalDataDir {
@@ -157,6 +163,10 @@ impl DataDir for LocalDataDir {
 
     fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
         reserve::set_reserve(&self.own_path().join(reserve::FILE), bytes)
+    }
+
+    fn make_room(&self, wanted: Room, expendable: Expendable) -> io::Result<RoomMade> {
+        self.expendable.make_room(wanted, expendable)
     }
 }
 

@@ -1,35 +1,55 @@
-//! Serves the files in the directory `history`. The crate `archive` writes them, and this crate does not know their format.
+//! Serves the history, and gives it room on the disk. The crate `archive` writes it, and this crate does not know its format.
 //!
 //! An API server may reach only one member, as with kubeadm. So each member forwards reads to the others.
 
 use super::Node;
 use crate::executor;
+use crate::files::expendable::HISTORY;
 use crate::raft::PeerError;
 use pintle_wire::pintle::history::read_response::Outcome;
-use pintle_wire::pintle::history::{Chunk, Directory, ReadRequest, ReadResponse};
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
+use pintle_wire::pintle::history::{Directory, ReadRequest, ReadResponse};
+use std::fmt::Debug;
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
 
 /// Most bytes of a file in one response. Writes share the connection, and wait for no more than this.
 const CHUNK_BYTES: u64 = 256 << 10;
 
+/// The files of a member's history.
+pub trait HistoryFiles: Debug + Send + Sync {
+    /// Lists a directory, or reads at most `limit` bytes of a file. `None` if it does not exist. Blocks.
+    ///
+    /// # Errors
+    /// An I/O error.
+    fn read(&self, path: &str, offset: u64, limit: u64) -> io::Result<Option<Outcome>>;
+}
+
 impl Node {
     /// The directory of this member's history. It need not exist.
     pub fn history_directory(&self) -> PathBuf {
-        self.inner.data_dir.path().join("history")
+        self.inner.data_dir.path().join(HISTORY)
     }
 
-    /// Serves that directory from now on. Files that no archiver continues are not served, because they may be from before a
+    /// Serves these files from now on. Files that no archiver continues are not served, because they may be from before a
     /// restore.
-    pub fn serve_history(&self) {
-        self.inner.serves_history.store(true, Ordering::Relaxed);
+    ///
+    /// # Panics
+    /// If it is called twice.
+    pub fn serve_history(&self, files: Arc<dyn HistoryFiles>) {
+        self.inner.history.set(files).expect("a member has one history");
     }
 
-    /// Free disk space in bytes that the log, the state and the snapshots won't need soon. `None` before it is measured.
-    pub fn spare_bytes(&self) -> Option<u64> {
-        self.inner.disk_quota.spare_bytes()
+    /// Makes room for this many more bytes of history, if necessary in place of the oldest. Blocks.
+    ///
+    /// # Errors
+    /// [`ErrorKind::StorageFull`] if the data needs that room, or another I/O error.
+    pub fn make_room_for_history(&self, bytes: u64) -> io::Result<()> {
+        if self.inner.make_room_for_growth(bytes)?.is_enough {
+            return Ok(());
+        }
+        Err(io::Error::new(ErrorKind::StorageFull, "the member's disk has no space or no inodes for history"))
     }
 
     /// Deletes this member's history. A running archiver then begins a new one.
@@ -71,33 +91,16 @@ impl Node {
     pub async fn read_own_history(&self, request: ReadRequest) -> ReadResponse {
         let is_inside =
             Path::new(&request.path).components().all(|part| matches!(part, Component::Normal(_)));
-        if !is_inside || !self.inner.serves_history.load(Ordering::Relaxed) {
+        let Some(files) = self.inner.history.get().filter(|_| is_inside).cloned() else {
             return ReadResponse::default();
-        }
+        };
 
-        let path = self.history_directory().join(&request.path);
-        match executor::blocking(move || read(&path, request.offset)).await {
-            Ok(Ok(outcome)) => ReadResponse { outcome: Some(outcome) },
-            Ok(Err(error)) if error.kind() == ErrorKind::NotFound => ReadResponse::default(),
+        match executor::blocking(move || files.read(&request.path, request.offset, CHUNK_BYTES)).await {
+            Ok(Ok(outcome)) => ReadResponse { outcome },
             Ok(Err(error)) => failure(error),
             Err(error) => failure(error),
         }
     }
-}
-
-fn read(path: &Path, offset: u64) -> io::Result<Outcome> {
-    let mut file = File::open(path)?;
-    let metadata = file.metadata()?;
-    if metadata.is_dir() {
-        let names = fs::read_dir(path)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
-        return Ok(Outcome::Directory(Directory { names: names.collect::<io::Result<_>>()? }));
-    }
-
-    let mut data = Vec::new();
-    file.seek(SeekFrom::Start(offset))?;
-    file.take(CHUNK_BYTES).read_to_end(&mut data)?;
-    let is_last = offset.saturating_add(CHUNK_BYTES) >= metadata.len();
-    Ok(Outcome::Chunk(Chunk { data: data.into(), is_last }))
 }
 
 fn failure(error: impl std::fmt::Display) -> ReadResponse {

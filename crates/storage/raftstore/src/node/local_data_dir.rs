@@ -16,7 +16,8 @@
 use super::data_dir::DataDirError;
 use super::member_file::MEMBER_FILE;
 use super::{etcd_guard, restore_guard};
-use crate::files::permissions;
+use crate::files::expendable::ExpendableFiles;
+use crate::files::{Room, permissions};
 use rustix::fs::{FlockOperation, flock};
 use std::ffi::CStr;
 use std::fs::File;
@@ -42,6 +43,7 @@ pub(crate) struct LocalDataDir {
     path: PathBuf,
     /// Lock on the directory. `None` if the directory was never used and is only read.
     _lock: Option<File>,
+    pub(super) expendable: ExpendableFiles,
 }
 
 impl LocalDataDir {
@@ -96,7 +98,7 @@ impl LocalDataDir {
         match File::open(path.join("lock")) {
             Ok(lock) => LocalDataDir::with_lock(path, lock),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Ok(LocalDataDir { path: path.to_owned(), _lock: None })
+                Ok(LocalDataDir { path: path.to_owned(), _lock: None, expendable: ExpendableFiles::of(path) })
             }
             Err(source) => Err(DataDirError::Io { path: path.join("lock"), source }),
         }
@@ -104,7 +106,11 @@ impl LocalDataDir {
 
     fn with_lock(path: &Path, lock: File) -> Result<LocalDataDir, DataDirError> {
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(LocalDataDir { path: path.to_owned(), _lock: Some(lock) }),
+            Ok(()) => Ok(LocalDataDir {
+                path: path.to_owned(),
+                _lock: Some(lock),
+                expendable: ExpendableFiles::of(path),
+            }),
             Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::InUse(path.to_owned())),
             Err(error) => Err(DataDirError::Io { path: path.join("lock"), source: error.into() }),
         }
@@ -126,10 +132,9 @@ impl LocalDataDir {
         self.path.join("state")
     }
 
-    /// Free disk space for this user in bytes.
+    /// Free disk space for this user in bytes; 0 if the disk lacks inodes.
     pub(crate) fn free(&self) -> io::Result<u64> {
-        let disk = rustix::fs::statvfs(&self.path)?;
-        Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+        Ok(Room::free_on(&rustix::fs::statvfs(&self.path)?).usable_bytes())
     }
 }
 

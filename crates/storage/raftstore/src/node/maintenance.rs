@@ -4,12 +4,15 @@
 //! the plain text of Secrets that are now encrypted.
 
 mod retention;
+mod room;
 
 pub(super) use retention::snapshot_and_purge_log;
+pub(super) use room::make_room_for_start;
 
 use super::{Inner, Node, NodeError, Result};
 use crate::compression::scaled;
 use crate::executor::{self, Device};
+use crate::files::RoomMade;
 use crate::raft::ReservedSpace;
 use crate::snapshots::SnapshotError;
 use pintle_storage::{Error, Reason};
@@ -93,8 +96,10 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
     }
 }
 
-/// Measures free disk space, and reserves some of it for when other programs fill the disk.
+/// Measures free disk space, makes room, and reserves some of it for when other programs fill the disk.
 pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
+    inner.make_room_for_copies();
+
     let mut reserved = ReservedSpace::default();
     let mut is_measured = true;
     loop {
@@ -103,7 +108,7 @@ pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
         if let Err(error) = &measured
             && is_measured
         {
-            tracing::warn!(%error, "can't measure or reserve disk space; trying again");
+            tracing::warn!(%error, "can't measure, free or reserve disk space; trying again");
         }
         is_measured = measured.is_ok();
 
@@ -113,18 +118,25 @@ pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
 }
 
 impl Inner {
-    /// Measures the free space, and adapts the reserved space to it.
-    async fn measure_and_reserve(&self, reserved: &mut ReservedSpace) -> io::Result<()> {
-        let free = self.measure_space().await?;
-        let reserve = reserved.target(self.resource_limits.reserve_bytes, free);
+    /// Makes room, measures the free space, and adapts the reserved space to it.
+    async fn measure_and_reserve(self: &Arc<Self>, reserved: &mut ReservedSpace) -> io::Result<()> {
+        // Before the measurement, which would make writes fail. What can't be deleted does not count as free.
+        let reserved_bytes = reserved.bytes;
+        let made = self.on_disk(move |inner| inner.make_room_for_writes(reserved_bytes)).await;
+        let RoomMade { is_enough, expendable_bytes } = made.as_ref().copied().unwrap_or_default();
+
+        let free = self.measure_space(expendable_bytes).await?;
+        // On a disk that is full either way, the reserved space is released, and history stays.
+        let available = if is_enough { free.saturating_add(expendable_bytes) } else { free };
+        let reserve = reserved.target(self.resource_limits.reserve_bytes, available);
 
         if reserve != reserved.bytes {
             let data_dir = Arc::clone(&self.data_dir);
             let reserving = executor::blocking(move || data_dir.set_reserve(reserve));
             reserved.bytes = reserving.await.map_err(io::Error::other)??;
-            self.measure_space().await?;
+            self.measure_space(expendable_bytes).await?;
         }
-        Ok(())
+        made.map(drop)
     }
 
     /// Free disk space in bytes. A network file system may take long to tell.
@@ -134,7 +146,7 @@ impl Inner {
     }
 
     /// Records the free space in the quota and on the disk. Returns the latter, in bytes.
-    async fn measure_space(&self) -> io::Result<u64> {
+    async fn measure_space(&self, expendable_bytes: u64) -> io::Result<u64> {
         let rejected_bytes = self.disk_quota.over_quota();
         if rejected_bytes > 0 && !self.exceeds_quota(rejected_bytes) {
             self.disk_quota.set_over_quota(0);
@@ -146,7 +158,7 @@ impl Inner {
         let reserve = self.resource_limits.reserve_bytes;
         let copy = if reserve == 0 { 0 } else { copy.min(self.store.space_for_copy()) };
 
-        self.disk_quota.note_free(reserve, copy, free);
+        self.disk_quota.note_free(reserve, copy, free, expendable_bytes);
         if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
             self.decide_growth();
         }
@@ -161,7 +173,7 @@ const PER_BYTE: u64 = 5;
 /// Disk space of a member, in bytes. A member with as much as this rule says never runs out of space by itself.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DiskSize {
-    /// Free space, and that of the member's own files.
+    /// Free space, and that of the member's own files, including history.
     pub(super) available: u64,
     /// Space that does not depend on the data: the reserve, as much again for writes during a snapshot, and the ends
     /// of the log.
@@ -194,7 +206,8 @@ impl Inner {
         let snapshot = self.store.newest_snapshot().map_or(0, |snapshot| snapshot.size);
 
         DiskSize {
-            available: free.saturating_add(state + snapshot + self.log.bytes()),
+            available: free
+                .saturating_add(state + snapshot + self.log.bytes() + self.disk_quota.expendable_bytes()),
             fixed: self
                 .resource_limits
                 .reserve_bytes

@@ -50,6 +50,7 @@ mod versions;
 pub use alarms::{Alarm, AlarmKind};
 pub use data_dir::{DataDir, DataDirError};
 pub use error::{FatalError, NodeError, Result};
+pub use history::HistoryFiles;
 pub(crate) use identity::restored_cluster_id;
 pub use identity::{AddTime, Identity, cluster_id, member_id, parse_members};
 pub use leases::RemainingTtl;
@@ -137,7 +138,8 @@ struct Inner {
     changing: tokio::sync::Mutex<ReconfigureOptions>,
     /// Reason why members can't be added, if they can't.
     no_new_members: OnceLock<&'static str>,
-    serves_history: AtomicBool,
+    /// The files of the history, once they are served.
+    history: OnceLock<Arc<dyn HistoryFiles>>,
 }
 
 impl Inner {

@@ -215,10 +215,7 @@ impl Node {
         if !options.members.contains_key(&options.name) {
             return Err(StartError::NotAMember(options.name));
         }
-        // A start needs some space even if other programs have filled the disk.
-        if let Err(error) = data_dir.set_reserve(0) {
-            tracing::warn!(%error, "can't release the reserved disk space; the start may fail on a full disk");
-        }
+        maintenance::make_room_for_start(&*data_dir, options.resource_limits.reserve_bytes);
 
         let recovery = Recovery::new(Arc::clone(&data_dir), &options, transport)?;
         let (log, store) = recovery.start().await?;
@@ -296,7 +293,7 @@ impl Node {
             since_epoch: options.since_epoch,
             changing: tokio::sync::Mutex::default(),
             no_new_members: OnceLock::new(),
-            serves_history: false.into(),
+            history: OnceLock::new(),
         });
 
         // This comes before the election timer: a member that may have lost data must not campaign.

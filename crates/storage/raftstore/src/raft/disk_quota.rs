@@ -51,8 +51,8 @@ struct Disk {
     low_since: Option<Instant>,
     /// Whether space is low, or would soon be.
     is_short: bool,
-    /// Bytes that can be written before space is short. `None` before the first measurement.
-    spare_bytes: Option<u64>,
+    /// Size of history and of the files that were set aside.
+    expendable_bytes: u64,
     /// Whether it is about to be low.
     is_scarce: bool,
 }
@@ -71,8 +71,10 @@ enum DiskSpace {
 
 impl DiskQuota {
     /// Records the free space of the disk in bytes. `reserve` bytes should stay free, and `copy` more for a copy of the
-    /// state.
-    pub fn note_free(&self, reserve: u64, copy: u64, free: u64) {
+    /// state. Files of `expendable_bytes` count as free, because the member deletes them when it needs their space.
+    pub fn note_free(&self, reserve: u64, copy: u64, free: u64, expendable_bytes: u64) {
+        // An entry is written at once, so the space for it must be free already.
+        let free = if free < exhausted_below(reserve) { free } else { free.saturating_add(expendable_bytes) };
         let before = *self.0.disk.borrow();
         let space = DiskSpace::of(reserve, copy, free, before.space);
         let low_since = match space {
@@ -84,9 +86,15 @@ impl DiskQuota {
         // The margin takes the writes that arrive while a snapshot is written.
         let needed = reserve.saturating_mul(2).saturating_add(copy + copy / 3);
         let is_short = free < needed;
-        let spare_bytes = Some(free.saturating_sub(needed));
         let is_scarce = free < reserve.saturating_add(reserve / 2).saturating_add(copy);
-        self.0.disk.send_replace(Disk { space, free_bytes, low_since, is_short, spare_bytes, is_scarce });
+        self.0.disk.send_replace(Disk {
+            space,
+            free_bytes,
+            low_since,
+            is_short,
+            expendable_bytes,
+            is_scarce,
+        });
 
         if space == before.space {
             return;
@@ -104,7 +112,7 @@ impl DiskQuota {
                 tracing::error!(
                     free,
                     reserve,
-                    "disk space is exhausted: this member accepts no writes until there is free space"
+                    "disk space is exhausted: this member accepts no writes until there are free bytes and inodes"
                 );
             }
         }
@@ -151,9 +159,9 @@ impl DiskQuota {
         self.0.disk.borrow().is_short || self.awaits_space()
     }
 
-    /// Bytes that can be written before space is short. `None` before the first measurement.
-    pub fn spare_bytes(&self) -> Option<u64> {
-        if self.awaits_space() { Some(0) } else { self.0.disk.borrow().spare_bytes }
+    /// Size of history and of the files that were set aside, in bytes.
+    pub fn expendable_bytes(&self) -> u64 {
+        self.0.disk.borrow().expendable_bytes
     }
 
     /// Whether this member has to free all that it can, because writes or a snapshot are rejected, or soon will be.
@@ -360,7 +368,7 @@ mod tests {
     async fn keeps_space_for_a_copy_and_is_short_before_it_is_low() {
         let quota = DiskQuota::default();
         let state = |free| {
-            quota.note_free(800, 3000, free);
+            quota.note_free(800, 3000, free, 0);
             (quota.is_short(), quota.is_low(), quota.has_free_bytes(3000))
         };
 

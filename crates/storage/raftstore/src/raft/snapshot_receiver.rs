@@ -121,6 +121,9 @@ impl SnapshotReceiver {
         if !self.disk_quota.admit_snapshot(needed) {
             return Err(PeerError::Rejected(Rejection::NoSpace).into());
         }
+        let store = Arc::clone(&self.store);
+        let making_room = executor::blocking(move || store.make_room(needed));
+        making_room.await.map_err(|_| SnapshotError::Aborted("its thread has ended"))?;
 
         let mut current = match partial.take() {
             Some(current) => current,

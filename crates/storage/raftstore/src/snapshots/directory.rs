@@ -179,19 +179,6 @@ pub(crate) fn set_aside(files: &dyn Files, name: &str) -> Result<(), SnapshotErr
     files.sync().map_err(io)
 }
 
-/// Removes the snapshot that was set aside, if there is one.
-pub(crate) fn remove_damaged(files: &dyn Files) -> Result<(), SnapshotError> {
-    if !list(files)?.iter().any(|name| name == ASIDE) {
-        return Ok(());
-    }
-
-    // It is open until it is replaced, so a removal would not free its space. Emptying it may fail on a full disk.
-    let emptied = create(files, ASIDE).is_ok();
-    files.remove(ASIDE).map_err(|source| SnapshotError::Io { file: ASIDE.to_owned(), source })?;
-    tracing::warn!(emptied, "disk space is low; removed the damaged snapshot that was kept for inspection");
-    Ok(())
-}
-
 /// Creates an empty file.
 pub(super) fn create(files: &dyn Files, name: &str) -> Result<Arc<dyn File>, SnapshotError> {
     files.create(name, 0).map_err(|source| SnapshotError::Io { file: name.to_owned(), source })

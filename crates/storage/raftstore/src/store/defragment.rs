@@ -88,7 +88,8 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     let copy = if is_space_short { database_size(shared, visible) } else { copy_size(visible) };
     let is_useful = is_temporary || frees_enough(size, copy, is_space_short);
 
-    Ok(is_useful && free_bytes(shared)? >= copy.saturating_add(free_margin(shared)))
+    let needed = copy.saturating_add(free_margin(shared));
+    Ok(is_useful && shared.free_after_making_room(needed)? >= needed)
 }
 
 /// Free disk space that a defragmentation leaves. Writes stop when only the reserve and the space for a copy are free,
@@ -112,14 +113,10 @@ fn frees_enough(size: u64, copy: u64, is_space_short: bool) -> bool {
     size.saturating_sub(copy) >= freed_min
 }
 
-fn free_bytes(shared: &Shared) -> Result<u64, DiskError> {
-    Ok(shared.options.volume.free()?.unwrap_or(u64::MAX))
-}
-
 /// Fails unless `bytes` more can be copied.
 fn check_space(shared: &Shared, bytes: u64) -> Result<(), DefragmentError> {
     let needed = database_size(shared, bytes).saturating_add(free_margin(shared));
-    let free = free_bytes(shared)?;
+    let free = shared.free_after_making_room(needed)?;
     if free < needed { Err(DefragmentError::NoSpace { needed, free }) } else { Ok(()) }
 }
 

@@ -2,9 +2,11 @@
 //! writes a copy of the data. The member keeps that much space free.
 
 use super::Store;
+use super::shared::Shared;
 use crate::disk::DiskError;
 use crate::files::removal;
 use crate::snapshots::SnapshotError;
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -17,6 +19,32 @@ pub(super) fn copy_size(bytes: u64) -> u64 {
 /// Free bytes below which a disk is exhausted: neither entries nor snapshots are written.
 pub(crate) fn exhausted_below(reserve: u64) -> u64 {
     reserve / 8
+}
+
+/// Deletes files that the member can do without, until a number of bytes is free.
+pub(super) struct MakeRoom(Box<dyn Fn(u64) + Send + Sync>);
+
+impl fmt::Debug for MakeRoom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("MakeRoom")
+    }
+}
+
+impl Shared {
+    fn make_room(&self, bytes: u64) {
+        if let Some(MakeRoom(make_room)) = self.make_room.get() {
+            make_room(bytes);
+        }
+    }
+
+    /// Free disk space in bytes, after the member has tried to make it `needed`. Blocks.
+    pub(super) fn free_after_making_room(&self, needed: u64) -> Result<u64, DiskError> {
+        let free = || Ok(self.options.volume.free()?.unwrap_or(u64::MAX));
+        if free()? < needed {
+            self.make_room(needed);
+        }
+        free()
+    }
 }
 
 impl Store {
@@ -51,24 +79,29 @@ impl Store {
         self.shared.reserve_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Fails unless a snapshot fits on the disk, if necessary in place of a damaged one.
-    pub(super) fn make_space_for_snapshot(&self) -> Result<(), SnapshotError> {
-        let reserve = self.shared.reserve_bytes.load(Ordering::Relaxed);
-        let needed = self.stored_size().saturating_add(exhausted_below(reserve));
-
-        match self.check_free(needed) {
-            Err(SnapshotError::NoSpace { .. }) => {
-                self.remove_damaged_files()?;
-                self.check_free(needed)
-            }
-            checked => checked,
-        }
+    /// Sets the function that is asked for a number of free bytes before a copy of the state is written.
+    ///
+    /// # Panics
+    /// If it is called twice.
+    pub(crate) fn make_room_with(&self, make_room: impl Fn(u64) + Send + Sync + 'static) {
+        self.shared.make_room.set(MakeRoom(Box::new(make_room))).expect("a store belongs to one member");
     }
 
-    fn check_free(&self, needed: u64) -> Result<(), SnapshotError> {
-        match self.shared.options.volume.free().map_err(SnapshotError::Disk)? {
-            Some(free) if free < needed => Err(SnapshotError::NoSpace { needed, free }),
-            Some(_) | None => Ok(()),
+    /// Lets the member make room, if it can, so that this many bytes can be written before the disk is exhausted. Blocks.
+    pub(crate) fn make_room(&self, bytes: u64) {
+        self.shared.make_room(self.before_exhaustion(bytes));
+    }
+
+    fn before_exhaustion(&self, bytes: u64) -> u64 {
+        bytes.saturating_add(exhausted_below(self.shared.reserve_bytes.load(Ordering::Relaxed)))
+    }
+
+    /// Fails unless a snapshot fits on the disk, if necessary in place of files that the member can do without.
+    pub(super) fn make_space_for_snapshot(&self) -> Result<(), SnapshotError> {
+        let needed = self.before_exhaustion(self.stored_size());
+        match self.shared.free_after_making_room(needed).map_err(SnapshotError::Disk)? {
+            free if free < needed => Err(SnapshotError::NoSpace { needed, free }),
+            _ => Ok(()),
         }
     }
 

@@ -46,6 +46,8 @@ pub(super) struct Shared {
     pub(super) is_snapshot_unusable: AtomicBool,
     /// Reserve of disk space in bytes.
     pub(super) reserve_bytes: AtomicU64,
+    /// Not set until the member runs.
+    pub(super) make_room: OnceLock<super::disk_space::MakeRoom>,
     pub(super) compression_gain: CompressionGain,
     /// Locked while a new state database is written.
     pub(super) filling: Mutex<()>,
@@ -101,6 +103,7 @@ impl Shared {
             is_space_short: AtomicBool::new(false),
             is_snapshot_unusable: AtomicBool::new(false),
             reserve_bytes: AtomicU64::new(0),
+            make_room: OnceLock::new(),
             compression_gain: CompressionGain::default(),
             filling: Mutex::default(),
             installing: AtomicUsize::new(0),

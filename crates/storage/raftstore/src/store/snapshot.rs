@@ -148,15 +148,6 @@ impl Store {
         snapshots::sync_and_prune(&*self.shared.options.snapshots, 1)
     }
 
-    /// Removes the damaged snapshot and state database that are kept for inspection, if there are any. Blocks.
-    ///
-    /// # Errors
-    /// [`SnapshotError`].
-    pub fn remove_damaged_files(&self) -> Result<(), SnapshotError> {
-        snapshots::remove_damaged(&*self.shared.options.snapshots)?;
-        self.shared.options.volume.remove_damaged().map_err(SnapshotError::Disk)
-    }
-
     /// Begins to receive a snapshot from another member, to be installed with [`Store::install`].
     ///
     /// # Errors

@@ -24,6 +24,9 @@ use tokio::time::sleep;
 /// Number of revisions after which a snapshot is due. It bounds the time and the memory of a restore.
 const SNAPSHOT_REVISIONS: u64 = 1_000_000;
 
+/// Size of segments below which a member's history takes no snapshot for their size.
+const PACK_BYTES_MIN: u64 = 4 << 20;
+
 /// Most groups in one round. An archive of an earlier release has no summaries, and its snapshots must not wait
 /// until all are written.
 const GROUPS_MAX: usize = 64;
@@ -86,7 +89,7 @@ impl Archiver {
         let is_due = age >= self.settings.snapshot_interval
             || former_keys.any(|used| used.last.sequence >= last.at.sequence)
             || span.last.revision - last.at.revision >= SNAPSHOT_REVISIONS
-            || segment_bytes >= self.max_bytes(manifest) / 4
+            || segment_bytes >= self.segment_bytes_max(manifest)
             || lost > last.at.sequence;
         if !is_due || span.last.sequence == last.at.sequence {
             return Ok(());
@@ -97,6 +100,19 @@ impl Archiver {
         handover.proposal = Some(Arc::new(proposal));
         handover.proposed_after = Some(last.name.clone());
         Ok(())
+    }
+
+    /// Size of the segments after a snapshot at which the next one is due.
+    fn segment_bytes_max(&self, manifest: &Manifest) -> u64 {
+        let configured = self.settings.max_bytes.unwrap_or(u64::MAX) / 4;
+        if !self.archive.is_history() {
+            return configured;
+        }
+
+        // A member that needs space deletes all up to the next snapshot. That should be a small part of the history, but
+        // the snapshots must not take most of the space.
+        let part = manifest.size_with(&manifest.snapshots()) / 8;
+        configured.min(part.max(4 * manifest.span().last_snapshot().bytes).max(PACK_BYTES_MIN))
     }
 
     fn report_missing_key(&self, manifest: &Manifest, done: &mut Done) {
@@ -120,6 +136,8 @@ impl Archiver {
         if first == done.pruned {
             return Ok(());
         }
+
+        self.archive.change_packs(move |packs| Ok(packs.delete_packs_before(first)?)).await?;
 
         // Also those that were never completed, or lost against another archiver's.
         for name in self.archive.names(SNAPSHOTS).await? {

@@ -86,6 +86,7 @@ impl Archiver {
             let is_storage_down = last_mark.is_some_and(|time| self.clock.steady().since(time) > period);
 
             if is_storage_down
+                && !self.archive.is_history()
                 && self.handover.lock().newest > 0
                 && let Err(error) = self.replace_heartbeats().await
             {

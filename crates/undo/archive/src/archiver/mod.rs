@@ -23,7 +23,6 @@ pub use measure::describe_metrics;
 use crate::error::{Error, Result};
 use crate::files::Archive;
 use crate::manifest::{Manifest, Users};
-use crate::member::SpareBytes;
 use crate::refusal::Refusal;
 use futures_util::future::BoxFuture;
 use marks::{Clock, Marks, Offset};
@@ -62,17 +61,7 @@ pub struct Settings {
     pub max_bytes: Option<u64>,
 }
 
-/// The process in which an archiver runs.
-#[derive(Clone)]
-pub(crate) enum Host {
-    /// A client of storage. Other archivers may write to its archive.
-    Client,
-    /// A storage member. No other archiver has its directory, and the member's data has the same disk.
-    Member(SpareBytes),
-}
-
 struct Archiver {
-    host: Host,
     archive: Archive,
     storage: Arc<dyn Storage>,
     settings: Settings,
@@ -109,16 +98,6 @@ struct Handover {
 /// If a setting is wrong: the bucket refuses requests or ignores conditional writes, the archive has another key
 /// or a later format, or the archiver of another cluster is writing to it.
 pub fn run(
-    archive: Archive,
-    storage: Arc<dyn Storage>,
-    settings: Settings,
-    stop: CancellationToken,
-) -> BoxFuture<'static, Result<()>> {
-    run_on(Host::Client, archive, storage, settings, stop)
-}
-
-pub(crate) fn run_on(
-    host: Host,
     mut archive: Archive,
     mut storage: Arc<dyn Storage>,
     settings: Settings,
@@ -132,7 +111,6 @@ pub(crate) fn run_on(
         loop {
             // Marks and snapshots of replaced storage are not valid for the next one.
             let archiver = Archiver {
-                host: host.clone(),
                 archive: archive.clone(),
                 storage: Arc::clone(&storage),
                 settings,
@@ -176,15 +154,6 @@ async fn stop_timeout(stop: &CancellationToken) {
 }
 
 impl Archiver {
-    /// The size for which retention is shortened. On the disk of a member, the archive leaves half of the spare space free.
-    fn max_bytes(&self, manifest: &Manifest) -> u64 {
-        let configured = self.settings.max_bytes.unwrap_or(u64::MAX);
-        let Host::Member(spare_bytes) = &self.host else { return configured };
-
-        let size = manifest.size_with(&manifest.snapshots());
-        spare_bytes().map_or(configured, |spare| configured.min(size.saturating_add(spare) / 2))
-    }
-
     async fn write_segments(&self) -> Result<()> {
         let interval = self.settings.interval;
         let mut backoff = Backoff::new(interval / 10, interval * 5);

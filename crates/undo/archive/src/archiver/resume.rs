@@ -4,7 +4,7 @@
 //! against the manifest, for a restore while no archiver ran.
 
 use super::session::IDLE_INTERVALS;
-use super::{Archiver, Host, measure};
+use super::{Archiver, measure};
 use crate::error::{Error, Result};
 use crate::files::{HEARTBEATS, segment_name};
 use crate::format::{Head, Record, Segment};
@@ -85,7 +85,7 @@ impl Archiver {
     /// Fails if the archiver of another cluster is still writing, such as when a restore drill was given the URL of
     /// production. An archiver without changes writes only every few intervals, so this waits twice as long.
     async fn check_abandoned(&self, head: &Head, next: u64, cluster: u64) -> Result<()> {
-        if matches!(self.host, Host::Member(_)) || self.handover.lock().own_segment == head.id {
+        if self.archive.is_history() || self.handover.lock().own_segment == head.id {
             return Ok(());
         }
 
@@ -136,9 +136,7 @@ impl Archiver {
 
         match self.compare_with(manifest.witness.as_ref(), span).await? {
             // The archive of a member is in its own data directory, so it needs no witness.
-            Continuity::Compacted if matches!(self.host, Host::Member(_)) => {
-                self.compare_with(None, span).await
-            }
+            Continuity::Compacted if self.archive.is_history() => self.compare_with(None, span).await,
             continuity => Ok(continuity),
         }
     }
@@ -197,6 +195,10 @@ impl Archiver {
 
     /// Creates the segment that ends the manifest's last span. `None` if it exists.
     pub(super) async fn commit(&self, mut manifest: Manifest, records: Vec<Record>) -> Result<Option<Head>> {
+        if !self.archive.forget_deleted(&mut manifest).await? {
+            return Err(Error::Deleted);
+        }
+
         let last = manifest.span().last;
         manifest.highest_revision = manifest.highest_revision.max(last.revision);
         manifest.interval = Some(self.settings.interval);

@@ -71,14 +71,22 @@ impl Archiver {
     }
 
     async fn complete_proposal(&self, manifest: &Manifest, proposal: &mut Proposal) -> Result<()> {
+        let Snapshot { name, at, .. } = proposal.snapshot.clone();
+        self.archive.change_packs(move |packs| packs.begin_snapshot(&name, at.sequence)).await?;
         self.upload(proposal).await?;
         if let Some(damage) = self.archive.check_snapshot(&proposal.snapshot).await? {
             return Err(damage.into());
         }
 
+        // The snapshot may have taken the place of older ones.
+        let mut manifest = manifest.clone();
+        if !self.archive.forget_deleted(&mut manifest).await? {
+            return Ok(());
+        }
+
         // All that stays depends on this snapshot, so nothing is dropped unless it is still intact.
-        let oldest =
-            oldest_needed(manifest, &proposal.snapshot, self.settings.retention, self.max_bytes(manifest));
+        let max_bytes = self.settings.max_bytes.unwrap_or(u64::MAX);
+        let oldest = oldest_needed(&manifest, &proposal.snapshot, self.settings.retention, max_bytes);
         let Some(oldest) = oldest else { return Ok(()) };
         let error = match self.archive.check_snapshot(&oldest).await {
             Ok(None) => {

@@ -1,34 +1,28 @@
 //! Runs the archiver of a member. The member works without its history, so no failure here ends the process.
-//!
-//! It deletes a history only if the member needs the space.
 
-use super::KEY_FILE;
-use crate::archiver::{Host, Settings, run_on};
+use super::writer::sync_directory;
+use super::{HistoryDirectory, KEY_FILE, MakeRoom, PackWriter, if_exists};
+use crate::archiver::{Settings, run};
 use crate::error::{Error, Result};
-use crate::files::{Archive, DIRECTORIES, SNAPSHOTS, blocking};
+use crate::files::{Archive, Location, SNAPSHOTS, blocking};
 use crate::keys::Keys;
-use pintle_retry::LogLimit;
+use pintle_retry::{Backoff, LogLimit};
 use pintle_storage::Storage;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 /// Time between two segments, and between two checks of the key.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// Time between two looks at the spare space. Writes must not use up the member's margin meanwhile.
-const SPACE_INTERVAL: Duration = Duration::from_millis(250);
-/// Pause after a failure or a lack of space. Each new history begins with a snapshot of all data.
+/// Longest pause after failures. Each new history begins with a snapshot of all data.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// Retention drops whole snapshots. With this many, a history of a day keeps a change for at most 28 hours.
 const SNAPSHOTS_PER_RETENTION: u32 = 12;
-
-/// Returns the free disk space that a member does not need, if that is known.
-pub type SpareBytes = Arc<dyn Fn() -> Option<u64> + Send + Sync>;
 
 /// Bounds of a member's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,95 +33,68 @@ pub struct HistoryLimits {
     pub max_bytes: u64,
 }
 
-/// Why an archiver has ended.
-enum End {
-    Stopped,
-    NoSpace,
-    KeyChanged,
-}
-
 /// Archives `storage` into `directory` until `stop`.
 pub async fn keep_history(
-    directory: PathBuf,
+    directory: Arc<HistoryDirectory>,
     storage: Arc<dyn Storage>,
     limits: HistoryLimits,
-    spare_bytes: SpareBytes,
+    make_room: MakeRoom,
     stop: CancellationToken,
 ) {
-    let shown = directory.display();
+    let writer = Arc::new(PackWriter::new(Arc::clone(&directory), make_room));
+    let errors = LogLimit::new(RETRY_AFTER);
+    let mut backoff = Backoff::new(INTERVAL, RETRY_AFTER);
+
     loop {
-        let archiving = archive_with_retries(&directory, &storage, limits, &spare_bytes, &stop);
-        let end = tokio::select! {
-            biased;
-            () = lack_of_space(&spare_bytes) => End::NoSpace,
-            end = archiving => end,
+        let began = Instant::now();
+        let own_writer = Arc::clone(&writer);
+        let (error, pause) = match blocking(move || open(&own_writer)).await {
+            // Opening is cheap, and a compaction during the pause would leave a gap.
+            Err(error) => (error, INTERVAL),
+            Ok(opened) => {
+                let Err(error) = archive(opened, &directory.path, &storage, limits, &stop).await else {
+                    return;
+                };
+                if began.elapsed() > RETRY_AFTER {
+                    backoff.reset();
+                }
+                // A file of the former archiver may still be on its way to the disk.
+                (error, backoff.next_delay().max(INTERVAL))
+            }
         };
 
-        let pause = match end {
-            End::Stopped => return,
-            End::KeyChanged => {
-                tracing::warn!(directory = %shown, "the history was deleted or replaced; opening it again");
-                // A file with the former key may still be on its way to the disk.
-                INTERVAL
-            }
-            End::NoSpace => {
-                tracing::warn!(
-                    "disk space is short, so this member deletes its history, and keeps none for now"
-                );
-                let directory = directory.clone();
-                if let Err(error) = blocking(move || Ok(clear(&directory)?)).await {
-                    tracing::error!(%error, directory = %shown, "deleting the history failed");
-                }
-                RETRY_AFTER
-            }
-        };
+        report(&error, &directory.path, &errors);
         if stop.run_until_cancelled(sleep(pause)).await.is_none() {
             return;
         }
     }
 }
 
-async fn archive_with_retries(
-    directory: &Path,
-    storage: &Arc<dyn Storage>,
-    limits: HistoryLimits,
-    spare_bytes: &SpareBytes,
-    stop: &CancellationToken,
-) -> End {
-    let errors = LogLimit::new(RETRY_AFTER);
-    loop {
-        let own_directory = directory.to_owned();
-        let (error, pause) = match blocking(move || open(&own_directory)).await {
-            // Opening is cheap, and a compaction during the pause would leave a gap.
-            Err(error) => (error, INTERVAL),
-            Ok(opened) => match archive(opened, directory, storage, limits, spare_bytes, stop).await {
-                Ok(end) => return end,
-                Err(error) => (error, RETRY_AFTER),
-            },
-        };
-
-        if errors.is_due(()) {
-            tracing::error!(
-                %error,
-                directory = %directory.display(),
-                "the history can't be continued; trying again. `pintle ctl defrag --purge-history` deletes it, and begins a \
-                 new one"
-            );
+fn report(error: &Error, directory: &Path, errors: &LogLimit) {
+    let directory = directory.display();
+    match error {
+        Error::Deleted => tracing::warn!(%directory, "the history was deleted or replaced; opening it again"),
+        _ if !errors.is_due(()) => {}
+        Error::Io(cause) if cause.kind() == ErrorKind::StorageFull => {
+            tracing::warn!(%error, %directory, "the history waits for disk space");
         }
-        if stop.run_until_cancelled(sleep(pause)).await.is_none() {
-            return End::Stopped;
-        }
+        _ => tracing::error!(
+            %error,
+            %directory,
+            "the history can't be continued; trying again. `pintle ctl defrag --purge-history` deletes it, and begins a \
+             new one"
+        ),
     }
 }
 
+/// Succeeds only when the archiver is stopped.
 async fn archive(
     (archive, key): (Archive, String),
     directory: &Path,
     storage: &Arc<dyn Storage>,
     limits: HistoryLimits,
-    spare_bytes: &SpareBytes,
     stop: &CancellationToken,
-) -> Result<End> {
+) -> Result<()> {
     tracing::info!(retention = ?limits.retention, max_bytes = limits.max_bytes, "keeping history for undo");
 
     let settings = Settings {
@@ -137,17 +104,9 @@ async fn archive(
         max_bytes: if limits.max_bytes == 0 { None } else { Some(limits.max_bytes) },
     };
 
-    let host = Host::Member(Arc::clone(spare_bytes));
-    let archiving = run_on(host, archive, Arc::clone(storage), settings, stop.clone());
     tokio::select! {
-        outcome = archiving => outcome.map(|()| End::Stopped),
-        outcome = change_of_key(directory, &key) => outcome.map(|()| End::KeyChanged),
-    }
-}
-
-async fn lack_of_space(spare_bytes: &SpareBytes) {
-    while spare_bytes() != Some(0) {
-        sleep(SPACE_INTERVAL).await;
+        outcome = run(archive, Arc::clone(storage), settings, stop.clone()) => outcome,
+        outcome = change_of_key(directory, &key) => outcome.and(Err(Error::Deleted)),
     }
 }
 
@@ -162,33 +121,34 @@ async fn change_of_key(directory: &Path, key: &str) -> Result<()> {
 }
 
 /// Returns the archive, and the text of its key.
-fn open(directory: &Path) -> Result<(Archive, String)> {
+pub(super) fn open(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
+    let directory = &writer.directory.path;
+    writer.check_room()?;
+
+    // A history begins with a snapshot. Files without one are left from its deletion.
+    let has_snapshots = !writer.directory.names(SNAPSHOTS)?.is_empty();
+    if !has_snapshots {
+        writer.clear()?;
+    }
+
     let key = match read_key(directory)? {
         Some(key) => key,
-        None if has_snapshots(directory)? => {
+        None if has_snapshots => {
             return Err(io::Error::other(format!("the file `{KEY_FILE}` is missing; put it back")).into());
         }
-        None => create(directory)?,
+        None => create_key(directory)?,
     };
-
     let keys = Keys::parse(&key).ok_or_else(|| io::Error::other("the file with its key is damaged"))?;
-    let url = format!("file://{}", std::path::absolute(directory)?.to_str().ok_or(Error::InvalidUrl)?);
-    Ok((Archive::open(&url, keys)?, key))
+
+    writer.take_over()?;
+    Ok((Archive::at(Location::OwnHistory(Arc::clone(writer)), keys), key))
 }
 
 fn read_key(directory: &Path) -> io::Result<Option<String>> {
     if_exists(fs::read_to_string(directory.join(KEY_FILE)))
 }
 
-/// A history begins with a snapshot. Files without one are what the archiver still wrote while its history was deleted.
-fn has_snapshots(directory: &Path) -> io::Result<bool> {
-    let entries = if_exists(fs::read_dir(directory.join(SNAPSHOTS)))?;
-    Ok(entries.is_some_and(|mut entries| entries.next().is_some()))
-}
-
-/// Begins an empty history, and returns its key.
-fn create(directory: &Path) -> io::Result<String> {
-    clear(directory)?;
+fn create_key(directory: &Path) -> io::Result<String> {
     // It creates no parents, because a data directory that was removed must stay away.
     if !directory.exists() {
         DirBuilder::new().mode(0o700).create(directory)?;
@@ -200,23 +160,6 @@ fn create(directory: &Path) -> io::Result<String> {
     file.write_all(key.as_bytes())?;
     file.sync_all()?;
     fs::rename(unfinished, directory.join(KEY_FILE))?;
-    File::open(directory)?.sync_all()?;
+    sync_directory(directory)?;
     Ok(key)
-}
-
-/// The snapshots and the key go first, so that a crash leaves no history with holes.
-fn clear(directory: &Path) -> io::Result<()> {
-    if_exists(fs::remove_dir_all(directory.join(SNAPSHOTS)))?;
-    if_exists(fs::remove_file(directory.join(KEY_FILE)))?;
-    for name in DIRECTORIES {
-        if_exists(fs::remove_dir_all(directory.join(name)))?;
-    }
-    Ok(())
-}
-
-fn if_exists<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
-    match outcome {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        other => other.map(Some),
-    }
 }

@@ -72,6 +72,9 @@ impl Archive {
         let last = tip.head.last();
         let mut manifest = tip.head.manifest;
         manifest.note_file_key(&tip.head.key_id, last);
+        if !self.forget_deleted(&mut manifest).await? {
+            return Err(Error::Empty);
+        }
 
         Ok(Reader { archive: self.clone(), manifest, damaged_end: tip.damage, summaries: Mutex::default() })
     }
@@ -111,7 +114,7 @@ impl Reader {
     pub fn member(&self) -> Option<&str> {
         match &*self.archive.location {
             Location::Member(files) => Some(&files.member),
-            Location::Bucket(_) => None,
+            Location::Bucket(_) | Location::OwnHistory(_) | Location::History(_) => None,
         }
     }
 

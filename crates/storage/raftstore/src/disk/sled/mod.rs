@@ -109,7 +109,8 @@ impl SledVolume {
         if free_bytes < FREE_MIN {
             // sled writes when it opens a database. Without space it leaves an empty file, which it takes for damage
             // the next time.
-            let reason = format!("no space: {free_bytes} bytes are free, {FREE_MIN} are needed");
+            let reason =
+                format!("no space or no inodes: {free_bytes} bytes can be used, {FREE_MIN} are needed");
             return Err(DiskError::system("can't be opened", reason));
         }
 
@@ -211,17 +212,6 @@ impl Volume for SledVolume {
 
         moved.map_err(|error| failed("can't be set aside", &error))?;
         Ok(aside.display().to_string())
-    }
-
-    fn remove_damaged(&self) -> Result<(), DiskError> {
-        match fs::remove_dir_all(self.directory.join(ASIDE)) {
-            Ok(()) => tracing::warn!(
-                "disk space is low; removed the damaged state database that was kept for inspection"
-            ),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(failed("can't be removed", &error)),
-        }
-        Ok(())
     }
 }
 
@@ -378,10 +368,9 @@ fn cause(details: &str) -> Cause {
     if SYSTEM_ERRORS.iter().any(|error| details.contains(error)) { Cause::System } else { Cause::Damage }
 }
 
-/// Free bytes of the file system of `directory`.
+/// Free bytes of the file system of `directory`; 0 if it lacks inodes.
 fn free(directory: &fs::File) -> io::Result<u64> {
-    let file_system = rustix::fs::fstatvfs(directory)?;
-    Ok(file_system.f_bavail.saturating_mul(file_system.f_frsize))
+    Ok(crate::files::Room::free_on(&rustix::fs::fstatvfs(directory)?).usable_bytes())
 }
 
 fn failed(doing: &'static str, error: &io::Error) -> DiskError {

@@ -85,7 +85,7 @@ impl Retention {
         // First, because they need no free space.
         self.inner.consensus.remove_obsolete_transfer();
         self.purge(None).await;
-        self.free_more().await;
+        self.free_more();
 
         if self.is_snapshot_due()
             && let Some(written) = self.write_snapshot().await
@@ -103,7 +103,7 @@ impl Retention {
 
     /// A defragmentation is otherwise considered only after a compaction, and none may come while writes are rejected.
     /// Meanwhile a purge may have freed the space for it, or a new cluster version may compress the copy.
-    async fn free_more(&mut self) {
+    fn free_more(&mut self) {
         let Inner { store, disk_quota, .. } = &*self.inner;
         let cluster_version = store.cluster_version();
         if std::mem::replace(&mut self.cluster_version, cluster_version) != cluster_version {
@@ -115,10 +115,6 @@ impl Retention {
         } else if Instant::now() >= self.defragment_after {
             self.defragment_after = Instant::now() + self.defragment_retry;
             self.defragment_retry = DEFRAGMENT_RETRY_MAX.min(2 * self.defragment_retry);
-
-            if let Err(error) = self.on_disk(Store::remove_damaged_files).await {
-                tracing::warn!(%error, "can't remove the damaged files that were set aside; trying again");
-            }
             store.reconsider_defragmentation();
         }
     }

@@ -7,7 +7,7 @@
 
 use super::Recovery;
 use crate::disk::{Disk, DiskError, Volume};
-use crate::files::{File, Files};
+use crate::files::{Expendable, File, Files, Room, RoomMade};
 use crate::node::{DataDir, DataDirError, MemberFile, Part};
 use std::io;
 use std::path::PathBuf;
@@ -80,6 +80,10 @@ impl DataDir for Fenced<dyn DataDir> {
     fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
         self.checked()?.set_reserve(bytes)
     }
+
+    fn make_room(&self, wanted: Room, expendable: Expendable) -> io::Result<RoomMade> {
+        self.checked()?.make_room(wanted, expendable)
+    }
 }
 
 impl Files for Fenced<dyn Files> {
@@ -137,10 +141,6 @@ impl Volume for Fenced<dyn Volume> {
 
     fn set_aside(&self) -> Result<String, DiskError> {
         self.checked_volume()?.set_aside()
-    }
-
-    fn remove_damaged(&self) -> Result<(), DiskError> {
-        self.checked_volume()?.remove_damaged()
     }
 }
 

@@ -1,0 +1,183 @@
+//! Writes the packs of a member's history. It asks the member for room before each write, and never measures the disk.
+
+use super::directory::{HistoryDirectory, PACKS, list};
+use super::{frame, if_exists};
+use crate::error::{Error, Result};
+use crate::files::{CONDITION_CHECK, DIRECTORIES, SNAPSHOTS, segment_name, snapshot_sequence};
+use parking_lot::Mutex;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Ends of the names of packs.
+const SNAPSHOT_PACK: &str = ".snapshot";
+const SEGMENTS_PACK: &str = ".segments";
+/// Bytes of an expired pack that are freed at once, and the pause after them. Freeing hundreds of megabytes in one step
+/// would delay the syncs of the member's log.
+const FREE_STEP: u64 = 2 << 20;
+const FREE_PAUSE: Duration = Duration::from_millis(4);
+
+/// Makes room on the member's disk for a number of bytes, or fails. It may delete packs for that. Blocks.
+pub type MakeRoom = Arc<dyn Fn(u64) -> io::Result<()> + Send + Sync>;
+
+/// The only writer of a history. All methods block.
+pub(crate) struct PackWriter {
+    pub(crate) directory: Arc<HistoryDirectory>,
+    make_room: MakeRoom,
+    /// Locked while a pack of segments is created or grows.
+    appending: Mutex<()>,
+}
+
+impl PackWriter {
+    pub(super) fn new(directory: Arc<HistoryDirectory>, make_room: MakeRoom) -> PackWriter {
+        PackWriter { directory, make_room, appending: Mutex::default() }
+    }
+
+    /// Fails unless the member has room for a few small files.
+    pub(super) fn check_room(&self) -> io::Result<()> {
+        (self.make_room)(0)
+    }
+
+    /// Prepares the directory, which must exist, for new packs.
+    pub(super) fn take_over(&self) -> io::Result<()> {
+        let path = &self.directory.path;
+        if self.directory.has_outdated_packs()? {
+            if_exists(fs::remove_dir_all(path.join(PACKS)))?;
+            sync_directory(path)?;
+            fs::remove_file(path.join(CONDITION_CHECK))?;
+        }
+
+        if !fs::exists(path.join(PACKS))? {
+            DirBuilder::new().mode(0o700).create(path.join(PACKS))?;
+        }
+        sync_directory(path)
+    }
+
+    /// Deletes all files but the key. Snapshots go first, so that a crash leaves no history with holes.
+    pub(super) fn clear(&self) -> io::Result<()> {
+        for name in DIRECTORIES {
+            if_exists(fs::remove_dir_all(self.directory.path.join(name)))?;
+        }
+        self.delete_packs_before(u64::MAX)
+    }
+
+    /// Creates the packs for a snapshot, and for the segments from its own on.
+    pub(crate) fn begin_snapshot(&self, snapshot: &str, sequence: u64) -> Result<()> {
+        let _appending = self.appending.lock();
+        let pack = format!("{sequence:014}{SEGMENTS_PACK}");
+        self.create_pack(&pack)?;
+
+        // The segments that are written already must outlast the earlier packs, as the snapshot does.
+        for name in (sequence..).map(segment_name) {
+            let found = self.directory.with_index(|index| index.files.get(&name).cloned())?;
+            let Some((former, _)) = found else { break };
+            if *former < *pack {
+                let segment = self.directory.chunk(&name, 0, u64::MAX)?.ok_or(Error::Deleted)?;
+                self.append(&pack, &name, &segment.data)?;
+            }
+        }
+        self.create_pack(&format!("{snapshot}{SNAPSHOT_PACK}"))
+    }
+
+    /// Returns false if the file exists.
+    pub(crate) fn put_if_absent(&self, name: &str, content: &[u8]) -> Result<bool> {
+        if let Some((snapshot, _)) = name.strip_prefix(SNAPSHOTS).and_then(|rest| rest[1..].split_once('/')) {
+            // Its name is random, and one task writes it.
+            self.append(&format!("{snapshot}{SNAPSHOT_PACK}"), name, content)?;
+            return Ok(true);
+        }
+
+        let _appending = self.appending.lock();
+        if self.directory.chunk(name, 0, 0)?.is_some() {
+            return Ok(false);
+        }
+
+        let newest = self
+            .directory
+            .with_index(|index| index.packs.keys().rfind(|pack| pack.ends_with(SEGMENTS_PACK)).cloned())?;
+        if let Some(pack) = newest {
+            self.append(&pack, name, content)?;
+        } else {
+            // The history of release 0.4 is continued without a new snapshot.
+            let pack = format!("{:014}{SEGMENTS_PACK}", 0);
+            self.create_pack(&pack)?;
+            self.append(&pack, name, content)?;
+        }
+        Ok(true)
+    }
+
+    fn create_pack(&self, pack: &str) -> Result<()> {
+        self.check_room()?;
+        let path = self.directory.pack_path(pack);
+        if_exists(File::options().append(true).create(true).mode(0o600).open(path))?.ok_or(Error::Deleted)?;
+        Ok(sync_directory(&self.directory.path.join(PACKS))?)
+    }
+
+    fn append(&self, pack: &str, name: &str, content: &[u8]) -> Result<()> {
+        let frame = frame::encode(name, content);
+        (self.make_room)(frame.len() as u64)?;
+
+        let end = self.directory.with_index(|index| index.packs.get(pack).copied())?;
+        let file = if_exists(File::options().write(true).open(self.directory.pack_path(pack)))?;
+        let (end, file) = end.zip(file).ok_or(Error::Deleted)?;
+
+        // A crash or a full disk may have left a part of a file.
+        if file.metadata()?.len() > end {
+            file.set_len(end)?;
+        }
+        file.write_all_at(&frame, end)?;
+        Ok(file.sync_data()?)
+    }
+
+    /// Deletes the pack of a snapshot, if it has one.
+    pub(crate) fn delete_snapshot(&self, snapshot: &str) -> io::Result<()> {
+        remove_in_steps(&self.directory.pack_path(&format!("{snapshot}{SNAPSHOT_PACK}")))
+    }
+
+    /// Deletes the packs that the snapshot at a segment does not need.
+    pub(crate) fn delete_packs_before(&self, sequence: u64) -> io::Result<()> {
+        for pack in list(&self.directory.path.join(PACKS))? {
+            let first =
+                pack.strip_suffix(SEGMENTS_PACK).map_or(snapshot_sequence(&pack), |name| name.parse().ok());
+            if first.is_some_and(|first| first < sequence) {
+                remove_in_steps(&self.directory.pack_path(&pack))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes a loose file of release 0.4, and the directories that become empty. A packed file goes with its pack.
+    pub(crate) fn delete_loose(&self, name: &str) -> io::Result<()> {
+        if_exists(fs::remove_file(self.directory.path.join(name)))?;
+
+        for parent in Path::new(name).ancestors().skip(1).filter(|parent| *parent != Path::new("")) {
+            match if_exists(fs::remove_dir(self.directory.path.join(parent))) {
+                Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => break,
+                removed => removed?,
+            };
+        }
+        Ok(())
+    }
+}
+
+fn remove_in_steps(path: &Path) -> io::Result<()> {
+    let Some(file) = if_exists(File::options().write(true).open(path))? else { return Ok(()) };
+    if_exists(fs::remove_file(path))?;
+
+    // A copy with hard links must keep its content.
+    let metadata = file.metadata()?;
+    let mut size = if metadata.nlink() == 0 { metadata.len() } else { 0 };
+    while size > FREE_STEP {
+        size -= FREE_STEP;
+        file.set_len(size)?;
+        std::thread::sleep(FREE_PAUSE);
+    }
+    Ok(())
+}
+
+pub(super) fn sync_directory(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
