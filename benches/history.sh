@@ -40,10 +40,10 @@ wait $load
 
 # A new history begins with a snapshot of the full cluster.
 pintle ctl --endpoints http://127.0.0.1:23792 defrag --purge-history >/dev/null
-retry test -e m2/history/segments
+retry eval "test -s m2/history/packs/*.segments"
 
 # The samples of the setup and of the end are left out. The default retention keeps 28 hours, with up to 15 regular snapshots.
-head -n -3 samples | tail -n $((LOAD_SECONDS * 3 / 4)) | awk -v snapshot="$(bytes m2/history/snapshots)" '
+head -n -3 samples | tail -n $((LOAD_SECONDS * 3 / 4)) | awk -v snapshot="$(bytes m2/history/packs/*.snapshot)" '
     NR == 1 { split($0, first) }
     END {
         for (column = 1; column <= NF; column++) change[column] = $column - first[column]

@@ -35,7 +35,7 @@ pub(super) async fn run(cluster: &Cluster) {
     step("Emptying the volume of a member");
     cluster.nodes[2].run("pkill --signal STOP --full '^pintle storage'; rm -r /var/volume/data").await;
     cluster.nodes[2].run("pkill --signal KILL --full '^pintle storage'").await;
-    cluster.nodes[2].until("test -e /var/volume/data/history/segments").await;
+    cluster.nodes[2].until("test -e /var/volume/data/history/packs").await;
     release.wait_until_ready().await;
 
     step("Restarting all Pods of the release");

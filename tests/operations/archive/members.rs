@@ -3,8 +3,8 @@
 use super::Archive;
 use pintle_meta::{Object, Value};
 use pintle_storage::{Error, Revision, Storage};
-use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
+use pintle_testkit::{eventually, visible_entries};
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Cluster, Directory};
 use pintle_wire::pintle::history::ReadRequest;
@@ -55,7 +55,7 @@ impl Members {
     }
 }
 
-fn archive_in(data: &Path) -> Archive {
+pub(super) fn archive_in(data: &Path) -> Archive {
     let url = data.join("history").display().to_string();
     Archive { url, key_file: data.join("history/key"), variables: Vec::new() }
 }
@@ -89,7 +89,7 @@ async fn history_is_whole_after_each_member_was_down_and_one_lost_its_disk() {
         if down == 2 {
             std::fs::remove_dir_all(members.data(down)).unwrap();
         }
-        processes.push(members.start(down, &[]));
+        processes.push(members.start(down, &["--replace-lost-member=true"]));
         members.plan.healthy().await;
         // The others must have all up to the end of its gap, before the next one stops.
         members.archived([down]).await;
@@ -122,11 +122,14 @@ async fn damaged_files_of_one_member_do_not_hide_the_other_copies() {
     // Only a snapshot knows that this object has never existed.
     let of_missing = format!("{OF_OBJECT}-missing");
     for damaged in 0..3 {
-        let snapshots = members.data(damaged).join("history/snapshots");
-        std::fs::rename(&snapshots, snapshots.with_extension("lost")).unwrap();
+        let packs = visible_entries(&members.data(damaged).join("history/packs"));
+        let snapshot = packs.iter().find(|pack| pack.extension().unwrap() == "snapshot").unwrap();
+        let intact = std::fs::read(snapshot).unwrap();
+        // All but the first header, so that the member still lists the snapshot.
+        std::fs::write(snapshot, [&intact[..100], &vec![0; intact.len() - 100]].concat()).unwrap();
         api.server.until(&of_missing, 200).await;
         api.until(OF_OBJECT, |report| revisions(report) == written).await;
-        std::fs::rename(snapshots.with_extension("lost"), snapshots).unwrap();
+        std::fs::write(snapshot, intact).unwrap();
     }
 }
 
@@ -301,22 +304,6 @@ async fn only_root_reads_the_files_and_a_purge_begins_again() {
         plan.ctl(line).await.assert_success();
     }
     assert!(read("key").await.unwrap_err().is_denied());
-}
-
-#[tokio::test]
-async fn history_gives_way_when_disk_space_is_short() {
-    let members = Members::new(1);
-    let member = members.start(0, &[]);
-    archive_in(&members.data(0)).until(1).await;
-    member.stop().await;
-
-    let _member = members.start(0, &[&format!("--disk-reserve-bytes={}", 1_u64 << 60)]);
-    let history = members.data(0).join("history");
-    eventually!(
-        ["segments", "snapshots"].iter().all(|name| !history.join(name).exists()),
-        "the history stays"
-    )
-    .await;
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ mod members;
 mod operators;
 mod released;
 mod restores;
+mod small_disk;
 mod times;
 
 use crate::support::{all_keys, json_output};

@@ -145,6 +145,14 @@ impl Archive {
         blocking(move || change(&writer)).await
     }
 
+    /// Whether a snapshot can be taken at the segment `sequence`, after the one at `previous`. If not, it can at a later
+    /// segment.
+    pub(crate) async fn prepare_snapshot(&self, previous: u64, sequence: u64) -> Result<bool> {
+        let Location::OwnHistory(writer) = &*self.location else { return Ok(true) };
+        let writer = Arc::clone(writer);
+        blocking(move || writer.rotate(previous, sequence)).await
+    }
+
     /// Takes the snapshots that a member has deleted out of the manifest of its history. Returns whether one is left.
     pub(crate) async fn forget_deleted(&self, manifest: &mut Manifest) -> Result<bool> {
         if !self.is_history() {

@@ -25,7 +25,7 @@ use tokio::time::sleep;
 const SNAPSHOT_REVISIONS: u64 = 1_000_000;
 
 /// Size of segments below which a member's history takes no snapshot for their size.
-const PACK_BYTES_MIN: u64 = 4 << 20;
+const PACK_BYTES_MIN: u64 = 8 << 20;
 
 /// Most groups in one round. An archive of an earlier release has no summaries, and its snapshots must not wait
 /// until all are written.
@@ -92,6 +92,10 @@ impl Archiver {
             || segment_bytes >= self.segment_bytes_max(manifest)
             || lost > last.at.sequence;
         if !is_due || span.last.sequence == last.at.sequence {
+            return Ok(());
+        }
+
+        if !self.archive.prepare_snapshot(last.at.sequence, span.last.sequence).await? {
             return Ok(());
         }
 

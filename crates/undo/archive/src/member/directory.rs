@@ -2,9 +2,9 @@
 //!
 //! ```text
 //! key
-//! packs/SEQUENCE-UUID.snapshot   the files of the snapshot at that segment
-//! packs/SEQUENCE.segments        the segments from that one on, with their summaries, until the next such pack
-//! segments/, snapshots/, ...     loose files of release 0.4. The packs continue them, and retention deletes them
+//! packs/NUMBER-NAME.snapshot   the files of one snapshot, which is taken early in the pack after it
+//! packs/NUMBER.segments        segments and their summaries. The numbers rise
+//! segments/, snapshots/, ...   loose files of release 0.4. The packs continue them, and retention deletes them
 //! ```
 //! A snapshot needs only packs with later names. So the member, which knows no format, can delete packs in the order of
 //! their names at any time. Nothing here keeps a pack open, because that would keep its space.
@@ -37,7 +37,7 @@ pub struct HistoryDirectory {
 pub(super) struct Index {
     /// The end of the last complete file in each pack, by the pack's name.
     pub(super) packs: BTreeMap<Arc<str>, u64>,
-    /// The pack of each file, by the file's name. Of two copies, it has the one in the later pack.
+    /// The pack of each file, by the file's name.
     pub(super) files: BTreeMap<String, (Arc<str>, Extent)>,
 }
 
@@ -137,9 +137,7 @@ impl Index {
         let end = self.packs.entry(Arc::clone(pack)).or_default();
         while let Some((name, extent)) = frame::find(file, *end, size)? {
             *end = extent.end();
-            if self.files.get(&name).is_none_or(|(other, _)| other <= pack) {
-                self.files.insert(name, (Arc::clone(pack), extent));
-            }
+            self.files.insert(name, (Arc::clone(pack), extent));
         }
         Ok(())
     }

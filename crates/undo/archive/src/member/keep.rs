@@ -4,7 +4,7 @@ use super::writer::sync_directory;
 use super::{HistoryDirectory, KEY_FILE, MakeRoom, PackWriter, if_exists};
 use crate::archiver::{Settings, run};
 use crate::error::{Error, Result};
-use crate::files::{Archive, Location, SNAPSHOTS, blocking};
+use crate::files::{Archive, Location, SEGMENTS, SNAPSHOTS, blocking};
 use crate::keys::Keys;
 use pintle_retry::{Backoff, LogLimit};
 use pintle_storage::Storage;
@@ -47,8 +47,7 @@ pub async fn keep_history(
 
     loop {
         let began = Instant::now();
-        let own_writer = Arc::clone(&writer);
-        let (error, pause) = match blocking(move || open(&own_writer)).await {
+        let (error, pause) = match open(&writer).await {
             // Opening is cheap, and a compaction during the pause would leave a gap.
             Err(error) => (error, INTERVAL),
             Ok(opened) => {
@@ -121,19 +120,31 @@ async fn change_of_key(directory: &Path, key: &str) -> Result<()> {
 }
 
 /// Returns the archive, and the text of its key.
-pub(super) fn open(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
+pub(super) async fn open(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
+    let writer = Arc::clone(writer);
+    let (archive, key) = blocking(move || open_directory(&writer)).await?;
+
+    // The member may have deleted all snapshots but one that was not complete. The archiver deals with other errors.
+    if matches!(archive.quick_reader().await, Err(Error::Empty)) {
+        archive.change_packs(|packs| Ok(packs.clear()?)).await?;
+    }
+    Ok((archive, key))
+}
+
+fn open_directory(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
     let directory = &writer.directory.path;
     writer.check_room()?;
 
-    // A history begins with a snapshot. Files without one are left from its deletion.
-    let has_snapshots = !writer.directory.names(SNAPSHOTS)?.is_empty();
-    if !has_snapshots {
+    // A history has snapshots and segments. Files without those are left from its deletion.
+    let has_history =
+        !writer.directory.names(SNAPSHOTS)?.is_empty() && !writer.directory.names(SEGMENTS)?.is_empty();
+    if !has_history {
         writer.clear()?;
     }
 
     let key = match read_key(directory)? {
         Some(key) => key,
-        None if has_snapshots => {
+        None if has_history => {
             return Err(io::Error::other(format!("the file `{KEY_FILE}` is missing; put it back")).into());
         }
         None => create_key(directory)?,

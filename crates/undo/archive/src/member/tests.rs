@@ -44,9 +44,9 @@ impl Setup {
     }
 
     /// The history as its member writes it.
-    fn own(&self) -> Archive {
+    async fn own(&self) -> Archive {
         let directory = Arc::new(HistoryDirectory::new(self.path()));
-        keep::open(&Arc::new(PackWriter::new(directory, Arc::new(|_| Ok(()))))).unwrap().0
+        keep::open(&Arc::new(PackWriter::new(directory, Arc::new(|_| Ok(()))))).await.unwrap().0
     }
 
     /// The history as release 0.4 writes and reads it.
@@ -106,14 +106,14 @@ async fn assert_intact(reader: &Reader) -> (u64, u64) {
 #[tokio::test]
 async fn segments_share_a_file_and_a_torn_end_is_cut_off() {
     let setup = Setup::new();
-    setup.archive(&setup.own(), RARE_SNAPSHOTS, 20).await;
+    setup.archive(&setup.own().await, RARE_SNAPSHOTS, 20).await;
     let packs = setup.packs();
     assert_eq!(packs.len(), 2, "{packs:?}");
 
     let torn = super::frame::encode("segments/torn", &[1; 100_000]);
     let mut pack = File::options().append(true).open(setup.path().join(PACKS).join(&packs[1])).unwrap();
     pack.write_all(&torn[..90_000]).unwrap();
-    setup.archive(&setup.own(), RARE_SNAPSHOTS, 20).await;
+    setup.archive(&setup.own().await, RARE_SNAPSHOTS, 20).await;
 
     assert_eq!(setup.packs(), packs);
     assert_eq!(assert_intact(&setup.reader().await.unwrap()).await, (1, 41));
@@ -122,15 +122,16 @@ async fn segments_share_a_file_and_a_torn_end_is_cut_off() {
 #[tokio::test]
 async fn what_remains_after_each_deletion_is_a_history() {
     let setup = Setup::new();
-    let mut reader = setup.archive(&setup.own(), FREQUENT_SNAPSHOTS, 5).await;
+    let mut reader = setup.archive(&setup.own().await, FREQUENT_SNAPSHOTS, 5).await;
     while reader.spans()[0].snapshot_count() < 4 {
-        reader = setup.archive(&setup.own(), FREQUENT_SNAPSHOTS, 5).await;
+        reader = setup.archive(&setup.own().await, FREQUENT_SNAPSHOTS, 5).await;
     }
     let span = &reader.spans()[0];
 
     for pack in setup.packs() {
         fs::remove_file(setup.path().join(PACKS).join(&pack)).unwrap();
-        match span.snapshots.iter().find(|snapshot| format!("{}.snapshot", snapshot.name) > pack) {
+        let left = setup.packs().concat();
+        match span.snapshots.iter().find(|snapshot| left.contains(&snapshot.name)) {
             Some(oldest) => {
                 let left = assert_intact(&setup.reader().await.unwrap()).await;
                 assert_eq!(left, (oldest.at.revision, span.last.revision));
@@ -143,7 +144,7 @@ async fn what_remains_after_each_deletion_is_a_history() {
 #[tokio::test]
 async fn archiver_goes_on_without_the_oldest_packs_and_begins_again_without_a_snapshot() {
     let setup = Setup::new();
-    let own = setup.own();
+    let own = setup.own().await;
     while setup.archive(&own, FREQUENT_SNAPSHOTS, 5).await.spans()[0].snapshot_count() < 3 {}
 
     fs::remove_file(setup.path().join(PACKS).join(&setup.packs()[0])).unwrap();
@@ -154,7 +155,9 @@ async fn archiver_goes_on_without_the_oldest_packs_and_begins_again_without_a_sn
     for pack in setup.packs().iter().filter(|pack| pack.ends_with(".snapshot")) {
         fs::remove_file(setup.path().join(PACKS).join(pack)).unwrap();
     }
-    let reader = setup.archive(&setup.own(), RARE_SNAPSHOTS, 2).await;
+    let incomplete = super::frame::encode("snapshots/1-incomplete/000000", b"part");
+    fs::write(setup.path().join(PACKS).join("00000000000001-1-incomplete.snapshot"), incomplete).unwrap();
+    let reader = setup.archive(&setup.own().await, RARE_SNAPSHOTS, 2).await;
     assert_eq!(assert_intact(&reader).await, (last + 2, last + 4));
 }
 
@@ -162,12 +165,12 @@ async fn archiver_goes_on_without_the_oldest_packs_and_begins_again_without_a_sn
 async fn loose_files_are_continued_until_they_expire() {
     let setup = Setup::new();
     setup.archive(&setup.loose(), RARE_SNAPSHOTS, 20).await;
-    setup.archive(&setup.own(), RARE_SNAPSHOTS, 20).await;
+    setup.archive(&setup.own().await, RARE_SNAPSHOTS, 20).await;
     assert_eq!(assert_intact(&setup.reader().await.unwrap()).await, (1, 41));
 
     let expiring = Settings { retention: Duration::ZERO, ..FREQUENT_SNAPSHOTS };
     eventually!({
-        setup.archive(&setup.own(), expiring, 10).await;
+        setup.archive(&setup.own().await, expiring, 10).await;
         list(setup.path()).unwrap().iter().eq([KEY_FILE, PACKS])
     })
     .await;
@@ -178,12 +181,12 @@ async fn loose_files_are_continued_until_they_expire() {
 async fn packs_are_dropped_after_a_downgrade_has_used_their_numbers() {
     let setup = Setup::new();
     setup.archive(&setup.loose(), RARE_SNAPSHOTS, 3).await;
-    setup.archive(&setup.own(), FREQUENT_SNAPSHOTS, 10).await;
+    setup.archive(&setup.own().await, FREQUENT_SNAPSHOTS, 10).await;
 
     let downgraded = setup.archive(&setup.loose(), RARE_SNAPSHOTS, 3).await;
     assert_eq!(assert_intact(&downgraded).await, (1, 17));
     assert_eq!(assert_intact(&setup.reader().await.unwrap()).await, (1, 17));
 
-    let upgraded = setup.archive(&setup.own(), RARE_SNAPSHOTS, 3).await;
+    let upgraded = setup.archive(&setup.own().await, RARE_SNAPSHOTS, 3).await;
     assert_eq!(assert_intact(&upgraded).await, (1, 20));
 }

@@ -3,7 +3,7 @@
 use super::directory::{HistoryDirectory, PACKS, list};
 use super::{frame, if_exists};
 use crate::error::{Error, Result};
-use crate::files::{CONDITION_CHECK, DIRECTORIES, SNAPSHOTS, segment_name, snapshot_sequence};
+use crate::files::{CONDITION_CHECK, DIRECTORIES, SNAPSHOTS, segment_name};
 use parking_lot::Mutex;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
@@ -61,32 +61,36 @@ impl PackWriter {
         for name in DIRECTORIES {
             if_exists(fs::remove_dir_all(self.directory.path.join(name)))?;
         }
-        self.delete_packs_before(u64::MAX)
+        self.delete_packs_below(u64::MAX)
     }
 
-    /// Creates the packs for a snapshot, and for the segments from its own on.
+    /// Whether the segment `sequence` is in a pack that was begun after the snapshot at `previous`. If not, it begins
+    /// one. A snapshot waits for that, so that all segments before it can be deleted with the previous snapshot.
+    pub(crate) fn rotate(&self, previous: u64, sequence: u64) -> Result<bool> {
+        let _appending = self.appending.lock();
+        if self.pack_number_of(sequence)?.is_some_and(|number| number > previous) {
+            return Ok(true);
+        }
+        if self.newest_pack()?.is_none_or(|pack| number_of(&pack) <= previous) {
+            self.create_pack(&segments_pack(sequence + 1))?;
+        }
+        Ok(false)
+    }
+
+    /// Creates the pack for the snapshot at a segment. Its name comes just before that of the segment's pack.
     pub(crate) fn begin_snapshot(&self, snapshot: &str, sequence: u64) -> Result<()> {
         let _appending = self.appending.lock();
-        let pack = format!("{sequence:014}{SEGMENTS_PACK}");
-        self.create_pack(&pack)?;
-
-        // The segments that are written already must outlast the earlier packs, as the snapshot does.
-        for name in (sequence..).map(segment_name) {
-            let found = self.directory.with_index(|index| index.files.get(&name).cloned())?;
-            let Some((former, _)) = found else { break };
-            if *former < *pack {
-                let segment = self.directory.chunk(&name, 0, u64::MAX)?.ok_or(Error::Deleted)?;
-                self.append(&pack, &name, &segment.data)?;
-            }
-        }
-        self.create_pack(&format!("{snapshot}{SNAPSHOT_PACK}"))
+        // The snapshot that begins a span is written before its segment.
+        let number = self.pack_number_of(sequence)?.unwrap_or(sequence);
+        self.create_pack(&segments_pack(number))?;
+        self.create_pack(&format!("{number:014}-{snapshot}{SNAPSHOT_PACK}"))
     }
 
     /// Returns false if the file exists.
     pub(crate) fn put_if_absent(&self, name: &str, content: &[u8]) -> Result<bool> {
         if let Some((snapshot, _)) = name.strip_prefix(SNAPSHOTS).and_then(|rest| rest[1..].split_once('/')) {
             // Its name is random, and one task writes it.
-            self.append(&format!("{snapshot}{SNAPSHOT_PACK}"), name, content)?;
+            self.append(&self.pack_of_snapshot(snapshot)?.ok_or(Error::Deleted)?, name, content)?;
             return Ok(true);
         }
 
@@ -95,18 +99,31 @@ impl PackWriter {
             return Ok(false);
         }
 
-        let newest = self
-            .directory
-            .with_index(|index| index.packs.keys().rfind(|pack| pack.ends_with(SEGMENTS_PACK)).cloned())?;
-        if let Some(pack) = newest {
+        if let Some(pack) = self.newest_pack()? {
             self.append(&pack, name, content)?;
         } else {
             // The history of release 0.4 is continued without a new snapshot.
-            let pack = format!("{:014}{SEGMENTS_PACK}", 0);
+            let pack = segments_pack(0);
             self.create_pack(&pack)?;
             self.append(&pack, name, content)?;
         }
         Ok(true)
+    }
+
+    /// The pack that gets new segments.
+    fn newest_pack(&self) -> io::Result<Option<Arc<str>>> {
+        self.directory
+            .with_index(|index| index.packs.keys().rfind(|pack| pack.ends_with(SEGMENTS_PACK)).cloned())
+    }
+
+    fn pack_of_snapshot(&self, snapshot: &str) -> io::Result<Option<Arc<str>>> {
+        let end = format!("-{snapshot}{SNAPSHOT_PACK}");
+        self.directory.with_index(|index| index.packs.keys().find(|pack| pack.ends_with(&end)).cloned())
+    }
+
+    /// The number of the pack that has a segment.
+    fn pack_number_of(&self, sequence: u64) -> io::Result<Option<u64>> {
+        self.directory.with_index(|index| Some(number_of(&index.files.get(&segment_name(sequence))?.0)))
     }
 
     fn create_pack(&self, pack: &str) -> Result<()> {
@@ -134,19 +151,19 @@ impl PackWriter {
 
     /// Deletes the pack of a snapshot, if it has one.
     pub(crate) fn delete_snapshot(&self, snapshot: &str) -> io::Result<()> {
-        remove_in_steps(&self.directory.pack_path(&format!("{snapshot}{SNAPSHOT_PACK}")))
+        self.pack_of_snapshot(snapshot)?
+            .map_or(Ok(()), |pack| remove_in_steps(&self.directory.pack_path(&pack)))
     }
 
     /// Deletes the packs that the snapshot at a segment does not need.
     pub(crate) fn delete_packs_before(&self, sequence: u64) -> io::Result<()> {
-        for pack in list(&self.directory.path.join(PACKS))? {
-            let first =
-                pack.strip_suffix(SEGMENTS_PACK).map_or(snapshot_sequence(&pack), |name| name.parse().ok());
-            if first.is_some_and(|first| first < sequence) {
-                remove_in_steps(&self.directory.pack_path(&pack))?;
-            }
-        }
-        Ok(())
+        self.pack_number_of(sequence)?.map_or(Ok(()), |number| self.delete_packs_below(number))
+    }
+
+    fn delete_packs_below(&self, number: u64) -> io::Result<()> {
+        let packs = list(&self.directory.path.join(PACKS))?;
+        let mut below = packs.iter().filter(|pack| number_of(pack) < number);
+        below.try_for_each(|pack| remove_in_steps(&self.directory.pack_path(pack)))
     }
 
     /// Deletes a loose file of release 0.4, and the directories that become empty. A packed file goes with its pack.
@@ -161,6 +178,14 @@ impl PackWriter {
         }
         Ok(())
     }
+}
+
+fn segments_pack(number: u64) -> String {
+    format!("{number:014}{SEGMENTS_PACK}")
+}
+
+fn number_of(pack: &str) -> u64 {
+    pack.split(['-', '.']).next().and_then(|number| number.parse().ok()).unwrap_or_default()
 }
 
 fn remove_in_steps(path: &Path) -> io::Result<()> {
