@@ -122,7 +122,8 @@ impl Inner {
     async fn measure_and_reserve(self: &Arc<Self>, reserved: &mut ReservedSpace) -> io::Result<()> {
         // Before the measurement, which would make writes fail. What can't be deleted does not count as free.
         let reserved_bytes = reserved.bytes;
-        let made = self.on_disk(move |inner| inner.make_room_for_writes(reserved_bytes)).await;
+        let low_for = self.disk_quota.low_for();
+        let made = self.on_disk(move |inner| inner.make_room_for_writes(reserved_bytes, low_for)).await;
         let RoomMade { is_enough, expendable_bytes } = made.as_ref().copied().unwrap_or_default();
 
         let free = self.measure_space(expendable_bytes).await?;

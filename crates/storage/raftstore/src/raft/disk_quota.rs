@@ -154,6 +154,11 @@ impl DiskQuota {
         self.0.disk.borrow().space != DiskSpace::Sufficient
     }
 
+    /// How long this member's free disk space has been below the reserve.
+    pub fn low_for(&self) -> Duration {
+        self.0.disk.borrow().low_since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
     /// Whether this member should free space, although that makes it write more.
     pub fn is_short(&self) -> bool {
         self.0.disk.borrow().is_short || self.awaits_space()

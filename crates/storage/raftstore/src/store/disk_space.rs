@@ -83,7 +83,7 @@ impl Store {
     ///
     /// # Panics
     /// If it is called twice.
-    pub(crate) fn make_room_with(&self, make_room: impl Fn(u64) + Send + Sync + 'static) {
+    pub fn make_room_with(&self, make_room: impl Fn(u64) + Send + Sync + 'static) {
         self.shared.make_room.set(MakeRoom(Box::new(make_room))).expect("a store belongs to one member");
     }
 

@@ -101,6 +101,10 @@ fn a_damaged_snapshot_is_not_kept_at_the_cost_of_a_new_one() {
     let only = store.snapshot().unwrap();
     world.files.flip(&only.name, 100);
 
+    // As a member does when it is asked for room.
+    let files = world.files.clone();
+    store.make_room_with(move |_| files.remove("damaged").unwrap());
+
     world.volume.set_full(true);
     assert!(store.replace_if_damaged(&only).is_err());
     assert_eq!(world.files.list().unwrap(), Vec::<String>::new());

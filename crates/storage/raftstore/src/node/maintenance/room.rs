@@ -7,9 +7,13 @@ use crate::node::{DataDir, Inner};
 use crate::store::exhausted_below;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Smallest reserve that expendable files leave free. With a reserve of 0, the data may fill the disk, but history may not.
 const RESERVE_MIN: u64 = 32 << 20;
+/// Time for which history stays on a disk that another program has filled completely. That program would take the space of
+/// the history too, and often fails and cleans up at once.
+const FILLING_TIME: Duration = Duration::from_secs(5);
 /// A copy of the state has one file for this many bytes...
 const COPY_FILE_BYTES: u64 = 8 << 20;
 /// ...but no more files than this, because they grow with the data.
@@ -49,15 +53,16 @@ impl Inner {
 
     /// Makes room for all writes or, if that is not possible, for those that free space. `reserved` is the size of the
     /// reserved space, which exists for the latter. The outcome is enough only in the first case. Blocks.
-    pub(super) fn make_room_for_writes(&self, reserved: u64) -> io::Result<RoomMade> {
+    pub(super) fn make_room_for_writes(&self, reserved: u64, low_for: Duration) -> io::Result<RoomMade> {
         let made = self.make_room_for_growth(0)?;
         if made.is_enough {
             return Ok(made);
         }
 
         let least = without_exhaustion(self.resource_limits.reserve_bytes);
-        let wanted = Room { bytes: least.bytes.saturating_sub(reserved), ..least };
-        Ok(RoomMade { is_enough: false, ..self.data_dir.make_room(wanted, Expendable::All)? })
+        let bytes = if low_for < FILLING_TIME { 0 } else { least.bytes.saturating_sub(reserved) };
+        let made = self.data_dir.make_room(Room { bytes, ..least }, Expendable::All)?;
+        Ok(RoomMade { is_enough: false, ..made })
     }
 
     /// Lets the store make room before it writes a snapshot or a state database.
