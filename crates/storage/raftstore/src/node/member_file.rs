@@ -377,6 +377,8 @@ impl MemberFile {
                 Ok((found, true)) if found.sequence >= contents.sequence && found.process == self.process => {
                     continue;
                 }
+                // This process has not written them yet, as after a start on a full disk. That is no damage.
+                Ok(_) if contents.process != self.process => return self.write(contents).map(|()| None),
                 Ok(_) => "it is outdated".to_owned(),
                 Err(error) => reason(error),
             };
@@ -484,6 +486,18 @@ mod tests {
                 assert_eq!(read(&files).damage(), []);
             }
         }
+    }
+
+    #[test]
+    fn files_that_a_start_could_not_write_are_not_damaged() {
+        let files = written();
+        let file = MemberFile { process: Some(7), ..read(&files) };
+        files.set_full(true);
+        assert!(file.repair().is_err());
+
+        files.set_full(false);
+        assert_eq!(file.repair().unwrap(), None);
+        assert_eq!(read(&files).contents().process, Some(7));
     }
 
     #[test]
