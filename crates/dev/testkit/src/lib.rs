@@ -8,6 +8,7 @@ pub mod generated_page;
 pub mod grpc;
 pub mod json;
 pub mod kms_plugin;
+pub mod late_frames;
 pub mod polling;
 pub mod process;
 pub mod published_metrics;

@@ -5,6 +5,7 @@ use futures_util::future::BoxFuture;
 use http::Uri;
 use http::uri::PathAndQuery;
 use hyper_util::rt::TokioIo;
+use pintle_http2::ClientLimits;
 use prost::Message;
 use std::ffi::OsStr;
 use std::io;
@@ -81,7 +82,19 @@ impl GrpcClient {
 }
 
 fn endpoint() -> Endpoint {
-    Endpoint::from_static("http://localhost")
+    with_client_limits(Endpoint::from_static("http://localhost"))
+}
+
+/// Gives a gRPC endpoint the limits that our clients have for HTTP/2.
+pub fn with_client_limits(endpoint: Endpoint) -> Endpoint {
+    let limits = ClientLimits::SERVICES;
+    endpoint
+        .initial_stream_window_size(limits.stream_window)
+        .initial_connection_window_size(limits.connection_window)
+        .max_frame_size(limits.frame_bytes_max)
+        .http2_max_header_list_size(limits.header_bytes_max)
+        .http2_max_concurrent_reset_streams(limits.cancelled_streams_max)
+        .http2_max_local_error_reset_streams(limits.late_frames_max)
 }
 
 /// Connects to a Unix socket. As in Go, a name that begins with `@` is in Linux' abstract namespace.

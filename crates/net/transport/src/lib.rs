@@ -12,7 +12,7 @@ mod settings;
 mod spdy;
 mod webhook_client;
 
-pub use grpc::{GrpcClient, code_name};
+pub use grpc::{GrpcClient, code_name, with_client_limits};
 pub use http_client::{
     AllowedAddresses, AllowedHost, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver,
     SendError, UnreadableBody, authority, clean_path, innermost_error, is_proxyable,

@@ -1,5 +1,6 @@
 //! Address of a collector, in the syntax of gRPC names: `host:port`, `dns:///host:port` or `unix:///path`.
 
+use pintle_transport::with_client_limits;
 use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
 
@@ -45,7 +46,7 @@ impl CollectorAddress {
         };
 
         let endpoint = Endpoint::from_shared(uri.clone()).map_err(|_| "invalid address".to_owned())?;
-        Ok(CollectorAddress { uri, endpoint: endpoint.connect_timeout(CONNECT_TIMEOUT) })
+        Ok(CollectorAddress { uri, endpoint: with_client_limits(endpoint).connect_timeout(CONNECT_TIMEOUT) })
     }
 
     /// Connection that is opened when it is used. Must be called in a tokio runtime.

@@ -36,6 +36,7 @@ use hyper::body::Incoming;
 use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use parking_lot::Mutex;
+use pintle_http2::ClientLimits;
 use pool::{Pool, Reservation};
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,8 +45,6 @@ use std::time::Duration;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum number of header fields in a response.
 const HEADERS_MAX: usize = 1000;
-/// Maximum size of a large header, in bytes. Upstream: http.Transport.maxHeaderResponseSize
-const HEADER_BYTES_MAX: u32 = 10 * 1024 * 1024;
 /// Silence after which an HTTP/2 connection is checked. Upstream: net.readIdleTimeoutSeconds
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// Timeout of that check. Upstream: net.pingTimeoutSeconds
@@ -143,11 +142,13 @@ impl HttpClient {
         pool.take_if(|pool| pool.tls_generation < tls_generation);
         let pool = pool.get_or_insert_with(|| Pool::new(tls_generation));
 
-        let (client, reservation) = pool.reserve(&self.dialer, endpoint, |dialer| self.new_client(dialer));
+        let (client, reservation) =
+            pool.reserve(&self.dialer, endpoint, |dialer| self.builder().build(dialer));
         (client.request(request), reservation)
     }
 
-    fn new_client(&self, dialer: Dialer) -> Client<Dialer, Body> {
+    fn builder(&self) -> legacy::Builder {
+        let limits = ClientLimits::SERVICES;
         let mut builder = Client::builder(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
@@ -159,15 +160,20 @@ impl HttpClient {
             .http1_allow_obsolete_multiline_headers_in_responses(true)
             .http1_allow_spaces_after_header_name_in_responses(true)
             .http1_max_headers(HEADERS_MAX)
-            .http2_max_header_list_size(HEADER_BYTES_MAX)
+            .http2_initial_stream_window_size(limits.stream_window)
+            .http2_initial_connection_window_size(limits.connection_window)
+            .http2_max_frame_size(limits.frame_bytes_max)
+            .http2_max_header_list_size(limits.header_bytes_max)
+            .http2_max_concurrent_reset_streams(limits.cancelled_streams_max)
+            .http2_max_local_error_reset_streams(limits.late_frames_max)
             .http2_keep_alive_interval(PING_INTERVAL)
             .http2_keep_alive_timeout(PING_TIMEOUT)
             .http2_keep_alive_while_idle(true);
 
         if self.options.large_headers {
-            builder.http1_max_buf_size(HEADER_BYTES_MAX as usize);
+            builder.http1_max_buf_size(limits.header_bytes_max as usize);
         }
-        builder.build(dialer)
+        builder
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use futures_util::future::BoxFuture;
+use pintle_testkit::late_frames;
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -43,6 +44,31 @@ async fn respond(stream: &mut TcpStream, response: &str) -> String {
 /// Like [`respond`], on the next connection, which is closed afterwards.
 async fn respond_once(listener: &TcpListener, response: &str) -> String {
     respond(&mut listener.accept().await.unwrap().0, response).await
+}
+
+#[tokio::test]
+async fn late_frames_do_not_close_a_connection_of_http2() {
+    let own = client(Proxies::default());
+    let mut with_default_limit = own.builder();
+    with_default_limit.http2_max_local_error_reset_streams(1024);
+
+    for (mut builder, stays_open) in [(own.builder(), true), (with_default_limit, false)] {
+        let (listener, address) = listen().await;
+        let client = builder.http2_only(true).build::<_, String>(own.dialer.clone());
+        let requests = async {
+            for _ in 0..late_frames::REQUESTS {
+                client.get(format!("http://{address}").parse().unwrap()).await.ok()?;
+            }
+            Some(())
+        };
+
+        let serving = async { late_frames::serve(listener.accept().await.unwrap().0).await };
+        let is_complete = tokio::select! {
+            completed = requests => completed.is_some(),
+            _ = serving => false,
+        };
+        assert_eq!(is_complete, stays_open);
+    }
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use super::transport::Transport;
 use futures_util::future::BoxFuture;
 use hyper::client::conn::http2::Builder;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use pintle_http2::ClientLimits;
 use pintle_tls::{Certificate, ClientFiles, ClientTls, ServerTls};
 use std::fmt::Debug;
 use std::io;
@@ -14,15 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
-
-/// HTTP/2 receive windows. They are large, so that a long list needs few round trips. Everything that arrives is read
-/// at once, so they do not limit memory.
-const STREAM_WINDOW: u32 = 4 << 20;
-const CONNECTION_WINDOW: u32 = 16 << 20;
-
-/// The largest HTTP/2 frame that a member may send. Each frame costs it a system call, and a frame of the default 16 KiB
-/// needs a second TLS record for its last nine bytes.
-const FRAME_MAX: u32 = 128 << 10;
 
 /// A connection with active calls is pinged after this time without traffic, and closed if no reply arrives. etcd
 /// closes connections that ping more often than every 5 s, or without calls.
@@ -70,11 +62,15 @@ async fn connect_tcp(host: &str, port: u16) -> io::Result<TcpStream> {
 pub(crate) async fn http2_handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
 ) -> Result<(Transport, Driver), DialError> {
+    let limits = ClientLimits::STORAGE;
     let (requests, connection) = Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
-        .max_frame_size(FRAME_MAX)
+        .initial_stream_window_size(limits.stream_window)
+        .initial_connection_window_size(limits.connection_window)
+        .max_frame_size(limits.frame_bytes_max)
+        .max_header_list_size(limits.header_bytes_max)
+        .max_concurrent_reset_streams(limits.cancelled_streams_max)
+        .max_local_error_reset_streams(limits.late_frames_max)
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(false)

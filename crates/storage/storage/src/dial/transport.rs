@@ -115,6 +115,7 @@ fn was_not_sent(error: &hyper::Error) -> bool {
 mod tests {
     use super::*;
     use crate::dial::connect::http2_handshake;
+    use pintle_testkit::late_frames;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
     const SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
@@ -146,6 +147,24 @@ mod tests {
     fn refused_stream(stream: u32) -> Vec<u8> {
         let head = [0, 0, 4, 3, 0];
         [&head[..], &stream.to_be_bytes(), &7_u32.to_be_bytes()].concat()
+    }
+
+    #[tokio::test]
+    async fn late_frames_do_not_close_the_connection() {
+        let (client, server) = duplex(4096);
+        let (mut transport, driver) = http2_handshake(client).await.unwrap();
+        let calls = async {
+            for _ in 0..late_frames::REQUESTS {
+                let request = Request::post("http://member/service/method").body(Body::empty()).unwrap();
+                transport.call(request).await.unwrap();
+            }
+        };
+
+        tokio::select! {
+            () = calls => {}
+            ended = late_frames::serve(server) => panic!("the connection has ended: {ended:?}"),
+            ended = driver => panic!("the connection has ended: {ended:?}"),
+        }
     }
 
     #[tokio::test]
