@@ -9,6 +9,7 @@ use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::program::ProgramOutput;
 use std::fs;
 use std::fs::File;
+use std::os::unix::fs::{FileTypeExt, symlink};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -101,6 +102,24 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     assert_eq!(hashes.as_array().unwrap().len(), 3);
     assert!((1..3).all(|index| hash(index)["hash"] == hash(0)["hash"]), "{hashes}");
     assert_eq!(hash(0)["compact_revision"].as_u64(), Some(bumped));
+}
+
+#[tokio::test]
+async fn backup_replaces_no_pipe_and_no_link_to_the_output() {
+    let directory = Directory::new();
+    let (plan, _member) = start_single(&directory).await;
+    let [file, pipe, stdout] = ["backup.db", "pipe", "stdout"].map(|name| directory.path().join(name));
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    symlink("/proc/self/fd/1", &stdout).unwrap();
+    plan.ctl(&format!("snapshot save {}", file.display())).await.assert_success();
+
+    for command in ["snapshot save".to_owned(), format!("snapshot export {}", file.display())] {
+        for target in [&pipe, &stdout] {
+            plan.ctl(&format!("{command} {}", target.display())).await.assert_failure("not a regular file");
+        }
+    }
+    assert!(fs::metadata(pipe).unwrap().file_type().is_fifo());
+    assert!(stdout.is_symlink());
 }
 
 /// Recovery from a permanent loss of quorum: the data of the last member starts a new cluster.

@@ -86,6 +86,8 @@ pub fn write_as(
     owner: Option<u32>,
     group: Option<u32>,
 ) -> Result<(), Failure> {
+    check_replaceable(path)?;
+
     let temporary = temporary(path);
     let written = create(&temporary, mode).and_then(|mut file| {
         if owner.is_some() || group.is_some() {
@@ -101,6 +103,26 @@ pub fn write_as(
         let _ = fs::remove_file(&temporary);
         Failure::file(path, &error, HELP)
     })
+}
+
+/// Checks that a new file may be renamed to `path`. That would remove a pipe or a device instead of writing into it.
+///
+/// # Errors
+/// If `path` exists and is no regular file.
+pub fn check_replaceable(path: &Path) -> Result<(), Failure> {
+    // `/dev/stdout` is such a link, and looks like a regular file if the output is redirected to one.
+    let is_descriptor =
+        fs::read_link(path).is_ok_and(|target| target.starts_with("/proc") || target.starts_with("/dev/fd"));
+    // If the path can't be examined, the write fails and says why.
+    let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
+
+    if is_descriptor || is_special {
+        return Err(Failure::with_help(
+            format!("{} is not a regular file; nothing was written", path.display()),
+            "name a regular file, which appears only when it is complete, and pass that on",
+        ));
+    }
+    Ok(())
 }
 
 /// Temporary path, unique to this process.

@@ -16,7 +16,7 @@ pub use authority::{
     public_key,
 };
 pub use certificate_spec::CertificateSpec;
-pub use file::{create_private, make_directory, write_as, write_atomically};
+pub use file::{check_replaceable, create_private, make_directory, write_as, write_atomically};
 pub use inspect::{CertificateInfo, certificates, is_signed_by};
 pub use revoke::{CertificateSource, Revocation, RevocationSummary, Revoked, revoke};
 

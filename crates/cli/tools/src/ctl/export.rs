@@ -23,7 +23,7 @@ struct Written {
 
 /// Converts a backup to an etcd snapshot. The file gets its name only when it is complete and synced.
 pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failure> {
-    let part = part_path(&args.etcd_file);
+    let part = part_path(&args.etcd_file)?;
     let file = create_private(&part).map_err(|error| unwritable(&args.etcd_file, &error))?;
     let remove = || drop(fs::remove_file(&part));
 

@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::initial_cluster::initial_members;
-use pintle_command::pki::create_private;
+use pintle_command::pki::{check_replaceable, create_private};
 use pintle_command::signals::Signals;
 use pintle_raftstore::backup::{self, AuthSummary, BackupError, RestoreOptions, Restored, Status};
 use pintle_wire::etcdserverpb::SnapshotRequest;
@@ -46,7 +46,7 @@ pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> 
 
 /// Saves a backup of this member. The file gets its name only when it is complete, verified and synced.
 pub(super) async fn save_from(connection: Connection, file: &Path) -> Result<(), Failure> {
-    let part = part_path(file);
+    let part = part_path(file)?;
     let mut signals = Signals::new()?;
 
     let saved = tokio::select! {
@@ -60,11 +60,13 @@ pub(super) async fn save_from(connection: Connection, file: &Path) -> Result<(),
     saved
 }
 
-/// Name of a file until it is complete.
-pub(super) fn part_path(file: &Path) -> PathBuf {
+/// Name of a file until it is complete. Fails if it could not take the place of `file` then.
+pub(super) fn part_path(file: &Path) -> Result<PathBuf, Failure> {
+    check_replaceable(file)?;
+
     let mut part = file.as_os_str().to_owned();
     part.push(".part");
-    part.into()
+    Ok(part.into())
 }
 
 async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(), Failure> {
