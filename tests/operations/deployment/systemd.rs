@@ -26,6 +26,21 @@ async fn units_are_valid() {
     }
 }
 
+/// For a unit, a static Pod or a container, an empty directory may be a volume that is not mounted yet.
+#[test]
+fn no_file_consents_to_replacing_a_member() {
+    for file in [
+        "systemd/pintle-storage.service",
+        "systemd/storage.env",
+        "debian/postinst",
+        "kubeadm/manifests/etcd.yaml",
+        "kubeadm/patches/etcd0+strategic.yaml",
+        "compose/compose.yaml",
+    ] {
+        assert!(!read(file).to_lowercase().replace('_', "-").contains("replace-lost-member"), "{file}");
+    }
+}
+
 /// The service manager must not kill a server that still finishes requests.
 #[test]
 fn servers_have_enough_time_to_stop() {

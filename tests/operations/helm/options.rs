@@ -25,6 +25,14 @@ fn allowed<'a>(objects: &'a [Value], policy: &str, port: &str) -> Vec<&'a str> {
 }
 
 #[tokio::test]
+async fn member_with_an_empty_claim_replaces_itself() {
+    if !cli::is_installed().await {
+        return;
+    }
+    assert!(has_flag(container(&template(&[]).await, STORAGE), "--replace-lost-member=true"));
+}
+
+#[tokio::test]
 async fn common_labels_are_everywhere_but_in_immutable_fields() {
     if !cli::is_installed().await {
         return;

@@ -25,6 +25,8 @@
   "peer-client-cert-auth" true
   "peer-cert-allowed-hostname" $host
 }}
+{{- /* A Pod never starts without its claim, so an empty volume is really empty. */}}
+{{- $_ := set $flags "replace-lost-member" true }}
 {{- $flags = merge $flags (include "pintle.storage.identity" $cluster | fromYaml) }}
 {{- if $values.crlConfigMap }}
 {{- $_ := set $flags "client-crl-file" "/etc/pintle/crl/crl.pem" }}

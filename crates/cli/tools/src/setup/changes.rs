@@ -20,6 +20,15 @@ pub(super) enum Readers {
     /// Also the group as which the servers run.
     Servers,
     Everybody,
+    /// Everybody, and the user as which the servers run owns it.
+    ServiceUser,
+}
+
+/// The IDs with which the servers run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ServiceUser {
+    pub(super) user: u32,
+    pub(super) group: u32,
 }
 
 #[derive(Default)]
@@ -99,7 +108,8 @@ impl Changes {
     }
 
     /// Writes each file atomically and durably. New directories get `directory_mode`.
-    pub(super) fn apply(&self, directory_mode: u32, group_of_servers: Option<u32>) -> Result<(), Failure> {
+    pub(super) fn apply(&self, directory_mode: u32, servers: Option<ServiceUser>) -> Result<(), Failure> {
+        let (user_of_servers, group_of_servers) = servers.map(|ids| (ids.user, ids.group)).unzip();
         for Write { path, text, readers } in &self.writes {
             // A symbolic link stays one.
             let path = &path.canonicalize().unwrap_or_else(|_| path.clone());
@@ -112,6 +122,7 @@ impl Changes {
                 (Err(_), Readers::Owner) => (0o600, None, None),
                 (Err(_), Readers::Servers) => (0o640, None, group_of_servers),
                 (Err(_), Readers::Everybody) => (0o644, None, None),
+                (Err(_), Readers::ServiceUser) => (0o644, user_of_servers, group_of_servers),
             };
             write_as(path, text.as_bytes(), mode, owner, group)?;
             File::open(directory).and_then(|directory| directory.sync_all()).map_err(failure)?;

@@ -269,3 +269,15 @@ fn damage_anywhere_in_a_bundle_is_noticed() {
     bundle.files.insert("../passwd".to_owned(), String::new());
     assert!(Bundle::decode(&bundle.encode()).is_err());
 }
+
+#[test]
+fn only_the_first_installation_consents_to_replacing_a_member() {
+    let site = Site::installed();
+    let consent = site.path("var/lib/pintle/storage/replace-lost-member");
+    assert_eq!(fs::read(&consent).unwrap(), b"");
+
+    // The member has its ID, and then its volume is not mounted.
+    fs::remove_file(&consent).unwrap();
+    site.update("");
+    assert!(!consent.exists());
+}

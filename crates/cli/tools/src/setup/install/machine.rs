@@ -1,6 +1,6 @@
 //! Checks and prepares the operating system: the address, the ports, the program, its user, and systemd.
 
-use crate::setup::changes::create_directory;
+use crate::setup::changes::ServiceUser;
 use crate::setup::host::{API_PORT, CLIENT_PORT, Host, METRICS_PORT, PEER_PORT};
 use crate::setup::settings::packaged;
 use pintle_command::failure::{Failure, failed};
@@ -14,7 +14,10 @@ use std::process::Command;
 pub(super) const STORAGE: &str = "pintle-storage";
 pub(super) const APISERVER: &str = "pintle-apiserver";
 pub(super) const PROGRAM: &str = "/usr/bin/pintle";
-const DATA: &str = "/var/lib/pintle/storage";
+pub(super) const DATA: &str = "/var/lib/pintle/storage";
+/// With this file in its empty data directory, a member replaces the one that the cluster knows at its address. It removes
+/// the file once it has its ID.
+pub(super) const CONSENT: &str = "replace-lost-member";
 
 pub(super) async fn check_is(host: &Host) -> Result<(), Failure> {
     let help = "use this machine's own bundle. `pintle init` needs addresses that `ip address` shows, or their names; \
@@ -56,19 +59,12 @@ pub(super) fn check_unused() -> Result<(), Failure> {
 
 pub(super) fn has_data() -> Result<bool, Failure> {
     match std::fs::read_dir(DATA) {
-        Ok(mut entries) => {
-            Ok(!entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")))
-        }
+        Ok(mut entries) => Ok(!entries.all(|entry| {
+            entry.is_ok_and(|entry| entry.file_name() == "lost+found" || entry.file_name() == CONSENT)
+        })),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(Failure::file(Path::new(DATA), &error, "check the directory and its disk")),
     }
-}
-
-/// A restore before the first start would create it for root alone.
-pub(super) fn create_parent_of_data() -> Result<(), Failure> {
-    let parent = Path::new(DATA).parent().expect("it is below /var/lib");
-    create_directory(parent, 0o755)
-        .map_err(|error| Failure::file(parent, &error, "check that /var/lib is writable"))
 }
 
 /// Another release may lack what the settings ask for.
@@ -85,10 +81,11 @@ pub(super) fn check_program() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Creates the user of the servers unless it exists, and returns the ID of its group.
-pub(super) fn create_user() -> Result<u32, Failure> {
+/// Creates the user of the servers unless it exists, and returns its IDs.
+pub(super) fn create_user() -> Result<ServiceUser, Failure> {
     run("systemd-sysusers", &["--inline", packaged!("sysusers.conf").trim()])?;
-    run("id", &["-g", "pintle"])?.parse().map_err(failed)
+    let id = |flag| run("id", &[flag, "pintle"])?.parse().map_err(failed);
+    Ok(ServiceUser { user: id("-u")?, group: id("-g")? })
 }
 
 /// Copies this program to where the units expect it.

@@ -102,7 +102,6 @@ async fn install(args: &InstallArgs) -> Result<(), Failure> {
     if !Path::new(PROGRAM).exists() {
         machine::copy_program()?;
     }
-    machine::create_parent_of_data()?;
     plan.changes.apply(0o755, Some(machine::create_user()?))?;
     plan.changes.report(false)?;
 

@@ -1,5 +1,6 @@
 //! Compares a bundle with the files of this machine, and finds what has to be written. It changes nothing.
 
+use super::machine::{CONSENT, DATA};
 use crate::setup::bundle::Bundle;
 use crate::setup::changes::{Changes, Readers, read};
 use crate::setup::layout::{APISERVER_ENV, AUDIT_POLICY, CTL_ENV, OF_MACHINE, PERMANENT, Pair, STORAGE_ENV};
@@ -51,6 +52,12 @@ impl<'a> Plan<'a> {
         }
         plan.add_settings()?;
         plan.add_units()?;
+
+        // On a new machine, an empty data directory is really empty. Later it may be a volume that is not mounted.
+        if plan.installed.is_none() {
+            let consent = root.join(DATA.trim_start_matches('/')).join(CONSENT);
+            plan.changes.set(consent, "", Readers::ServiceUser)?;
+        }
 
         // A key for data must be gone from the machine once an operator has retired it.
         let mut record = bundle.clone();
