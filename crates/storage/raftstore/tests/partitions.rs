@@ -103,9 +103,7 @@ async fn a_new_leader_reports_itself_before_its_followers_respond() {
     let old = cluster.leader(&[0, 1, 2]).await;
     let next = (old + 1) % 3;
     let successor = &cluster.nodes[next];
-    // A member refuses the leadership while it lacks entries.
     cluster.nodes[old].put(put("key", "before")).await.unwrap();
-    successor.linearize().await.unwrap();
 
     let first_report = async {
         let mut seen = successor.leadership();
@@ -246,6 +244,40 @@ async fn the_last_member_offers_its_leadership_to_nobody() {
     // A leader that has begun a transfer accepts no more writes in its term.
     node.put(put("key", "after")).await.unwrap();
     assert_eq!(node.leadership(), before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_begins_no_transfer_to_a_member_that_does_not_respond() {
+    let cluster = Cluster::start(3).await;
+    let leader = cluster.leader(&[0, 1, 2]).await;
+    let node = &cluster.nodes[leader];
+    let dead = (leader + 1) % 3;
+    node.put(put("key", "before")).await.unwrap();
+    cluster.nodes[dead].linearize().await.unwrap();
+    let before = node.leadership();
+
+    // It has all entries, and has acknowledged a recent heartbeat.
+    cluster.cut_off(dead);
+    assert_eq!(node.move_leader(cluster.id(dead)).await, Err(NodeError::BadLeaderTransferee));
+
+    node.put(put("key", "after")).await.unwrap();
+    assert_eq!(node.leadership(), before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_campaigns_after_a_transfer_that_nobody_else_can_end() {
+    let cluster = Cluster::start(3).await;
+    let leader = cluster.leader(&[0, 1, 2]).await;
+    let node = &cluster.nodes[leader];
+    let successor = (leader + 1) % 3;
+    node.put(put("key", "before")).await.unwrap();
+
+    // The successor responds, but its own requests for votes reach nobody.
+    cluster.cut_off((leader + 2) % 3);
+    cluster.transport.cut_one_way(cluster.id(successor), cluster.id(leader));
+    node.move_leader(cluster.id(successor)).await.unwrap_err();
+
+    eventually!(node.put(put("key", "after")).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

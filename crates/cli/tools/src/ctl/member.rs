@@ -214,7 +214,10 @@ pub(super) async fn move_leader(cluster: &Cluster, to: u64, format: Format) -> R
     let moved = within(connection.timeout(), connection.maintenance.move_leader(request)).await;
     let moved = moved.map_err(|error| {
         let problem = format!("{}: {error}", connection.endpoint);
-        Failure::with_help(problem, "`pintle ctl member list` shows the voting members")
+        Failure::with_help(
+            problem,
+            "the member must vote, run, and have caught up; see `pintle ctl endpoint status --cluster`",
+        )
     })?;
 
     let header = Header::of(moved.header.as_ref());

@@ -65,7 +65,7 @@ pub enum NodeError {
     /// The cluster has the maximum number of learners.
     #[error("etcdserver: too many learner members in cluster")]
     TooManyLearners,
-    /// Leadership can't be transferred to this member.
+    /// Leadership can't be transferred to this member: it does not vote, does not respond, or has not caught up.
     #[error("etcdserver: bad leader transferee")]
     BadLeaderTransferee,
     /// This member is a learner, is far behind, or its disk is stalled. Nothing was done. This is the only

@@ -14,7 +14,7 @@ use pintle_wire::pintle::raft as raft_wire;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 pub(super) use super::reconfigure::complete_changes;
 
@@ -24,6 +24,8 @@ pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(50);
 /// Timeout of a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The part of that time in which the transferee has to respond and catch up.
+const TRANSFEREE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Node {
     /// Returns the members. With `linearizable`, the result includes all acknowledged changes.
@@ -275,9 +277,7 @@ impl Inner {
         let leadership = self.consensus.leadership();
         match leadership.leader {
             Some(leader) if leader == to => return Ok(()),
-            Some(leader) if leader == self.identity.member => {
-                self.consensus.transfer_leader(to).await.map_err(NodeError::from_write)?;
-            }
+            Some(leader) if leader == self.identity.member => self.begin_transfer(to).await?,
             Some(leader) => {
                 let peer = self.peer(leader).ok_or(NodeError::NO_LEADER)?;
                 match timeout_at(deadline, peer.lead(wire::LeadRequest { to })).await {
@@ -299,6 +299,20 @@ impl Inner {
             seen = changed.map_err(|_| NodeError::TIMED_OUT)?.map_err(NodeError::from_write)?;
         }
         Ok(())
+    }
+
+    /// Begins a transfer as the leader. It can't be taken back, so the transferee has to show first that it runs.
+    async fn begin_transfer(&self, to: u64) -> Result<()> {
+        let Ok(ready) = timeout(TRANSFEREE_TIMEOUT, self.consensus.wait_for_transferee(to)).await else {
+            tracing::warn!(
+                to = format!("{to:x}"),
+                "leadership transfer rejected: the member does not respond, or has not caught up"
+            );
+            return Err(NodeError::BadLeaderTransferee);
+        };
+
+        ready.map_err(NodeError::from_write)?;
+        self.consensus.transfer_leader(to).await.map_err(NodeError::from_write)
     }
 }
 

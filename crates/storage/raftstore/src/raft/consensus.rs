@@ -423,6 +423,8 @@ fn config(timeouts: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
         // `run_timers` replaces both timers. That of elections would ignore whether this member may lead.
         enable_tick: false,
         enable_elect: false,
+        // For the one campaign that openraft's timer may still begin, after a failed transfer.
+        enable_pre_vote: Some(true),
         // A restarted leader would otherwise campaign at once, also if it may not lead.
         enable_leader_restore: Some(false),
         // `log_reversion` decides which conflicts openraft sees. Without this, a late one would stop the leader.

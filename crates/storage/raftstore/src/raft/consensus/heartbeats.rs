@@ -22,6 +22,7 @@ impl Consensus {
             let vote = self.wait_for_role(has_followers).await?.vote;
             self.send_heartbeats_with(vote).await?;
             self.are_heartbeats_paused.store(false, Ordering::Relaxed);
+            self.allow_end_of_transfer(false);
         }
     }
 
@@ -35,6 +36,8 @@ impl Consensus {
             last_contact = last_contact.max(self.last_quorum_contact().unwrap_or(last_contact));
             let is_paused = is_paused(last_contact.elapsed(), self.leader_contact.timeout());
             self.are_heartbeats_paused.store(is_paused, Ordering::Relaxed);
+            // A transfer stops the heartbeats. By the first pause, the other members have had their turns to campaign.
+            self.allow_end_of_transfer(is_paused && self.participation.lock().check_may_lead().is_ok());
 
             if !is_paused {
                 self.raft.trigger().heartbeat().await.map_err(stopped)?;
@@ -43,6 +46,16 @@ impl Consensus {
             sleep(self.timeouts.heartbeat).await;
         }
         Ok(())
+    }
+
+    /// Sets whether this leader campaigns after a transfer that has failed. Only openraft's election timer can make a
+    /// leader do that, and it does nothing else on a leader.
+    fn allow_end_of_transfer(&self, is_allowed: bool) {
+        let config = self.raft.runtime_config();
+        // Each call of `elect` wakes openraft.
+        if config.is_elect_enabled() != is_allowed {
+            config.elect(is_allowed);
+        }
     }
 
     /// Transfers leadership if the followers that can't reach this leader are a quorum. Fewer could not elect one of

@@ -1,11 +1,13 @@
 //! Membership changes and leadership transfer.
 
-use super::super::types::{LogId, Member};
-use super::error::{not_written, stopped};
+use super::super::types::{Config, Instant, LogId, Member};
+use super::error::{ended, not_written, stopped};
 use super::{Consensus, ConsensusError};
-use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftMetrics;
+use openraft::{ChangeMembers, Instant as _};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 impl Consensus {
     /// Adds a learner.
@@ -117,8 +119,36 @@ impl Consensus {
         }
     }
 
+    /// Waits until a member has all entries that are committed now, and has acknowledged a message that this leader
+    /// has sent after this call. An earlier acknowledgement may be that of a member that has just died.
+    ///
+    /// # Errors
+    /// [`NotLeader`](ConsensusError::NotLeader), [`Stopped`](ConsensusError::Stopped).
+    pub(crate) async fn wait_for_transferee(&self, id: u64) -> Result<(), ConsensusError> {
+        let asked = Instant::now();
+        let committed = self.metrics.borrow_watched().local_committed;
+        if !self.are_heartbeats_paused.load(Ordering::Relaxed) {
+            self.raft.trigger().heartbeat().await.map_err(stopped)?;
+        }
+
+        let is_ready = |metrics: &RaftMetrics<Config>| {
+            let matched = metrics.replication.as_ref().and_then(|followers| *followers.get(&id)?);
+            let acknowledged = metrics.heartbeat.as_ref().and_then(|followers| *followers.get(&id)?);
+            matched >= committed && acknowledged.is_some_and(|sent| sent.into_inner() >= asked)
+        };
+        let mut metrics = self.raft.metrics();
+        let ended_with = metrics.wait_until(|metrics| !metrics.state.is_leader() || is_ready(metrics)).await;
+        let metrics = ended_with.map_err(|_| ended())?;
+        if metrics.state.is_leader() {
+            Ok(())
+        } else {
+            Err(ConsensusError::NotLeader(metrics.current_leader))
+        }
+    }
+
     /// Asks a voter to take over leadership. Returns before it is known whether it did, see
-    /// [`leadership`](Self::leadership).
+    /// [`leadership`](Self::leadership). This member serves no reads or writes until the next election, also if the
+    /// transfer fails.
     ///
     /// # Errors
     /// [`Stopped`](ConsensusError::Stopped).
