@@ -109,10 +109,7 @@ impl Node {
     pub async fn update_member(&self, id: u64, peer_urls: Vec<String>) -> Result<()> {
         check_peer_urls(&peer_urls)?;
 
-        // A leader with an older version replaces all attributes of the member, so all of them must be current.
-        self.linearize().await?;
-        let known = self.inner.member(id).ok_or(NodeError::MemberNotFound)?;
-        let member = Member { peer_urls, ..known.member };
+        let member = Member { peer_urls, ..Member::default() };
         self.inner.update(id, &member, MemberPart::PeerUrls).await
     }
 
@@ -130,21 +127,16 @@ impl Node {
         self.wait_until_bootstrapped().await;
         let id = self.inner.identity.member;
 
-        let known = || self.inner.member(id).map(|own| own.member).ok_or(NodeError::MemberNotFound);
-        let announced = |known: Member| {
-            let name = name.to_owned();
-            let client_urls = client_urls.clone();
-            Member { name, client_urls, max_cluster_version: self.max_cluster_version(), claimant: 0, ..known }
-        };
-
-        if announced(known()?) == known()? {
+        let known = self.inner.member(id).ok_or(NodeError::MemberNotFound)?.member;
+        let max_cluster_version = self.max_cluster_version();
+        let announced = Member { name: name.to_owned(), client_urls, max_cluster_version, claimant: 0, ..known.clone() };
+        if announced == known {
             return Ok(());
         }
 
-        // An operator may have changed the peer URLs while this member was down, and a leader with an older version
-        // replaces them, too.
+        // The leader takes client URLs as the sign of a completed first start, so this member catches up first.
         self.linearize().await?;
-        self.inner.update(id, &announced(known()?), MemberPart::Attributes).await
+        self.inner.update(id, &announced, MemberPart::Attributes).await
     }
 
     /// Transfers leadership to a voter and waits until it is the leader.
@@ -207,7 +199,7 @@ impl Inner {
 
     /// Requests a membership change from the leader.
     pub(super) async fn change(&self, change: Change) -> Result<()> {
-        let updated = MemberPart::Whole.into();
+        let updated = MemberPart::Unspecified.into();
         self.request_change(wire::ChangeMembershipRequest { change: Some(change), updated }).await
     }
 

@@ -156,8 +156,7 @@ impl Inner {
                 let read = response.read.map(|read| EntryId { term: read.term, index: read.index });
                 let leaders_term = read.map_or(0, |read| read.term);
                 self.consensus.check_entries_of_leader(leaders_term, read.into_iter()).map_err(Retry::of)?;
-                if response.term_nonce != 0 && response.term_nonce != self.consensus.term_nonce(leaders_term)
-                {
+                if response.term_nonce != self.consensus.term_nonce(leaders_term) {
                     // The next heartbeat of this leader shows whether the logs agree.
                     return Err(Retry::Later);
                 }

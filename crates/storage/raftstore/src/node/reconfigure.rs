@@ -166,12 +166,6 @@ impl Inner {
         part: MemberPart,
     ) -> Result<()> {
         let update = read_member(request.clone());
-        if part != MemberPart::Attributes && update.peer_urls != known.peer_urls {
-            check_peer_urls(&update.peer_urls)?;
-            if is_taken(members, request) {
-                return Err(NodeError::PeerUrlExists);
-            }
-        }
 
         // An ID is claimed once. Only the same directory may repeat its claim, until its member has started.
         if update.claimant != 0 && known.is_used() && update.claimant != known.claimant {
@@ -186,11 +180,16 @@ impl Inner {
                 claimant: update.claimant,
                 ..known.clone()
             },
-            MemberPart::PeerUrls => Member { peer_urls: update.peer_urls, ..known.clone() },
-            // The member does not know the state of its alarm.
-            MemberPart::Whole => {
-                Member { corrupt: known.corrupt, joins_as_voter: known.joins_as_voter, ..update }
+            MemberPart::PeerUrls => {
+                if update.peer_urls != known.peer_urls {
+                    check_peer_urls(&update.peer_urls)?;
+                    if is_taken(members, request) {
+                        return Err(NodeError::PeerUrlExists);
+                    }
+                }
+                Member { peer_urls: update.peer_urls, ..known.clone() }
             }
+            MemberPart::Unspecified => unreachable!("`change_for_peer` rejects an update without a part"),
         };
 
         self.write_member(request.id, known, updated).await
@@ -256,6 +255,12 @@ impl Inner {
     ) -> std::result::Result<wire::ChangeMembershipResponse, PeerError> {
         if request.change.is_none() {
             return Err(PeerError::Rejected(Rejection::Invalid("the request has no change".to_owned())));
+        }
+
+        if matches!(request.change, Some(Change::Update(_))) && request.updated() == MemberPart::Unspecified {
+            return Err(PeerError::Rejected(Rejection::Invalid(
+                "the update names no part of the member".to_owned(),
+            )));
         }
 
         // The requesting member may be gone without closing the connection.

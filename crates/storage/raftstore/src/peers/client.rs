@@ -11,7 +11,7 @@ use super::{
 use crate::raft::{
     self, LockstepStream, Member, Peer, PeerError, PeerFuture, Peers, Rejection, lockstep_requests,
 };
-use futures_util::stream::{self, BoxStream};
+use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use pintle_storage::dial::{Endpoint, MemberTls, Transport};
@@ -127,18 +127,8 @@ struct GrpcPeer {
     advice: TlsAdvice,
     reachability: Arc<Reachability>,
     traffic: PeerTraffic,
-    read_index_stream: Mutex<ReadIndexStream>,
-}
-
-/// The stream for requests of the read index. A request takes it, and puts it back only if it succeeds.
-#[derive(Debug, Default)]
-enum ReadIndexStream {
-    /// The member may be of an earlier release, which responds only when the requests have ended.
-    #[default]
-    Unknown,
-    /// The last response has shown that a stream may stay open.
-    Offered,
-    Open(LockstepStream<wire::ReadIndexRequest, wire::ReadIndexResponse>),
+    /// A request for the read index takes this stream, and puts it back only if it succeeds.
+    read_index_stream: Mutex<Option<LockstepStream<wire::ReadIndexRequest, wire::ReadIndexResponse>>>,
 }
 
 type Client = PeerClient<CountedTransport<Transport>>;
@@ -218,39 +208,19 @@ impl GrpcPeer {
         &self,
         request: wire::ReadIndexRequest,
     ) -> Result<wire::ReadIndexResponse, PeerError> {
-        let previous = std::mem::take(&mut *self.read_index_stream.lock());
-        let (response, next) = match previous {
-            ReadIndexStream::Open(stream) => {
-                let (response, stream) = stream.send(request).await?;
-                (response, ReadIndexStream::Open(stream))
-            }
-            ReadIndexStream::Offered => {
+        let open = self.read_index_stream.lock().take();
+        let (response, stream) = match open {
+            Some(stream) => stream.send(request).await?,
+            None => {
                 let (sender, requests) = lockstep_requests(request);
-                let responses = self.call_read_index(self.stream_request(requests)).await?;
-                let (response, stream) = LockstepStream::open(sender, responses).await?;
-                (response, ReadIndexStream::Open(stream))
-            }
-            ReadIndexStream::Unknown => {
-                let request = self.stream_request(stream::iter([request]).boxed());
-                let response = self.call_read_index(request).await?.next().await;
-                let missing = || PeerError::ConnectionLost("the member sent no read index".to_owned());
-                (response.ok_or_else(missing)??, ReadIndexStream::Offered)
+                let call = self.stream_request(requests);
+                let result = self.client(&self.connection).await?.read_index(call).await;
+                LockstepStream::open(sender, self.record_stream(result)?).await?
             }
         };
 
-        if response.is_streaming {
-            *self.read_index_stream.lock() = next;
-        }
+        *self.read_index_stream.lock() = Some(stream);
         Ok(response)
-    }
-
-    async fn call_read_index(
-        &self,
-        request: Request<Requests<wire::ReadIndexRequest>>,
-    ) -> Result<BoxStream<'static, Result<wire::ReadIndexResponse, PeerError>>, PeerError> {
-        let mut client = self.client(&self.connection).await?;
-        let result = client.read_index(request).await;
-        self.record_stream(result)
     }
 
     /// The request of a stream. It stays open, so a member that hangs is noticed only by its messages.
@@ -420,13 +390,7 @@ impl Peer for GrpcPeer {
     fn read_history(&self, request: history::ReadRequest) -> PeerFuture<'_, history::ReadResponse> {
         let read = async move {
             let mut client = self.client(&self.bulk_connection).await?;
-            match client.read_history(self.credentials.with(request)).await {
-                // Earlier releases keep no history.
-                Err(status) if status.code() == tonic::Code::Unimplemented => {
-                    Ok(history::ReadResponse::default())
-                }
-                result => self.record_result(result),
-            }
+            self.record_result(client.read_history(self.credentials.with(request)).await)
         };
         Box::pin(
             async move { timeout(HISTORY_TIMEOUT, read).await.unwrap_or_else(|_| Err(self.timed_out())) },

@@ -197,7 +197,7 @@ impl RaftLogStorage<Config> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        // They normally arrive with a new vote. After an upgrade, this member may have stored that vote without them.
+        // They normally arrive with a new vote. But a snapshot brings the vote of its leader without them.
         let vote = self.term_nonces.are_unsaved().then(|| self.log.lock().state().vote).flatten();
         if let Some(vote) = vote {
             self.save_vote(&decode_vote(vote)?).await?;

@@ -19,7 +19,7 @@ use std::io;
 /// Number of terms that are remembered. With the vote, they must fit into the one sector of the log's witness.
 const TERMS_MAX: usize = 24;
 
-/// The nonces of the latest terms that had a leader. A leader of an earlier release draws none.
+/// The nonces of the latest terms that had a leader. Terms from before release 0.4 have none.
 #[derive(Debug, Default)]
 pub(super) struct TermNonces(Mutex<State>);
 

@@ -50,9 +50,9 @@ async fn removed_and_unknown_members_are_rejected_with_a_reason() {
     let gone = (leader + 1) % 3;
     let removed = members.id(gone);
     members.stop(gone).await;
-    // The first request ends its stream, the second one leaves a stream open, and the third one uses that.
+    // The first request leaves a stream open, and the second one uses that.
     let connected = connect(&members, removed, leader);
-    for _ in 0..3 {
+    for _ in 0..2 {
         assert!(connected.read_index(ReadIndexRequest::default()).await.is_ok());
     }
 
@@ -93,4 +93,19 @@ async fn a_member_without_a_certificate_logs_the_missing_flags() {
         let error = result.unwrap_err().to_string();
         assert!(error.contains("--peer-cert-file"), "{error}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_update_that_names_no_part_of_the_member_is_rejected() {
+    let members = Members::start(3).await;
+    let leader = members.leader().await;
+
+    let mut member = members.node(leader).introduce_for_peer().members.remove(0);
+    member.name = "renamed".to_owned();
+    let update = ChangeMembershipRequest { change: Some(Change::Update(member)), ..Default::default() };
+    let result = connect(&members, members.id((leader + 1) % 3), leader).change_membership(update).await;
+
+    assert!(matches!(result, Err(PeerError::Rejected(Rejection::Invalid(_)))), "{result:?}");
+    let known = members.node(leader).members(true).await.unwrap();
+    assert!(known.iter().all(|known| known.member.name != "renamed"), "{known:?}");
 }

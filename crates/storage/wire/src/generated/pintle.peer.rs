@@ -273,7 +273,7 @@ pub struct HashResponse {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum MemberPart {
-    Whole = 0,
+    Unspecified = 0,
     Attributes = 1,
     PeerUrls = 2,
 }
@@ -284,7 +284,7 @@ impl MemberPart {
     /// (if the ProtoBuf definition does not change) and safe for programmatic use.
     pub fn as_str_name(&self) -> &'static str {
         match self {
-            Self::Whole => "WHOLE",
+            Self::Unspecified => "UNSPECIFIED",
             Self::Attributes => "ATTRIBUTES",
             Self::PeerUrls => "PEER_URLS",
         }
@@ -292,7 +292,7 @@ impl MemberPart {
     /// Creates an enum from field names used in the ProtoBuf definition.
     pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
         match value {
-            "WHOLE" => Some(Self::Whole),
+            "UNSPECIFIED" => Some(Self::Unspecified),
             "ATTRIBUTES" => Some(Self::Attributes),
             "PEER_URLS" => Some(Self::PeerUrls),
             _ => None,

@@ -4,7 +4,6 @@ use super::super::codec::wire_vote;
 use super::super::messages::{
     read_append, read_transfer, read_vote_request, vote, wire_appended, wire_voted,
 };
-use super::super::network::RESPONSE_TIMEOUT;
 use super::super::peers::{PeerError, Rejection};
 use super::super::snapshot_receiver::Received;
 use super::super::state_machine::{entry_id, log_id, snapshot};
@@ -109,11 +108,7 @@ impl Consensus {
             if !request.entries.is_empty() {
                 let responses = consensus.raft.stream_append(stream::iter([request]).chain(requests));
                 let responses = responses.map(|result| result.map_err(stopped)).boxed();
-
-                // Leaders of earlier releases confirm reads with any response, so it must leave before this member
-                // may vote for another one.
-                let hold_max = consensus.timeouts.election.min(RESPONSE_TIMEOUT) / 2;
-                return Some((hold_repeated(responses, hold_max), None));
+                return Some((hold_repeated(responses), None));
             }
 
             let result = consensus.raft.append_entries(request).await;
@@ -393,11 +388,13 @@ impl Drop for ResponseCounter {
     }
 }
 
+/// Longest delay of a repeated response. It is far below the time after which a leader gives up a request.
+const HOLD_MAX: Duration = Duration::from_millis(500);
+
 type Response = Result<AppendResult<Config>, ConsensusError>;
 
 struct HeldResponses {
     responses: Fuse<BoxStream<'static, Response>>,
-    hold_max: Duration,
     /// The last entry that a response has acknowledged.
     acknowledged: Option<LogId>,
 }
@@ -405,13 +402,10 @@ struct HeldResponses {
 /// Holds back the responses to requests that only carry the commit index. They acknowledge no new entry, and each would
 /// cost the follower a message and the leader a wake-up. They share the message of the next response instead.
 ///
-/// Delays each response that acknowledges nothing new until the next one is ready, for at most `hold_max`. Not for
+/// Delays each response that acknowledges nothing new until the next one is ready, for at most [`HOLD_MAX`]. Not for
 /// heartbeats, because reads wait for their responses.
-fn hold_repeated(
-    responses: BoxStream<'static, Response>,
-    hold_max: Duration,
-) -> BoxStream<'static, Response> {
-    let held = HeldResponses { responses: responses.fuse(), hold_max, acknowledged: None };
+fn hold_repeated(responses: BoxStream<'static, Response>) -> BoxStream<'static, Response> {
+    let held = HeldResponses { responses: responses.fuse(), acknowledged: None };
     stream::unfold(held, HeldResponses::next_batch).flat_map(stream::iter).boxed()
 }
 
@@ -422,7 +416,7 @@ impl HeldResponses {
         let mut batch = vec![first];
 
         if is_repeated {
-            let next = timeout(self.hold_max, self.responses.next()).await;
+            let next = timeout(HOLD_MAX, self.responses.next()).await;
             if let Ok(Some(next)) = next {
                 self.note(&next);
                 batch.push(next);
@@ -474,28 +468,27 @@ mod tests {
         assert!(waiting.now_or_never().is_some());
     }
 
-    const HOLD_MAX: Duration = Duration::from_secs(1);
+    const AT_ONCE: Duration = Duration::ZERO;
 
-    /// Indexes of the responses, each with the seconds after which it is passed on.
-    async fn passed_on(indexes: &[u64], rest: BoxStream<'static, Response>) -> Vec<(u64, u64)> {
+    /// Indexes of the responses, each with the time after which it is passed on.
+    async fn passed_on(indexes: &[u64], rest: BoxStream<'static, Response>) -> Vec<(u64, Duration)> {
         let response = |index: &u64| -> Response { Ok(Ok(Some(log_id(EntryId { term: 1, index: *index })))) };
         let responses: Vec<Response> = indexes.iter().map(response).collect();
-        let held = hold_repeated(stream::iter(responses).chain(rest).boxed(), HOLD_MAX);
+        let held = hold_repeated(stream::iter(responses).chain(rest).boxed());
 
         let begun = Instant::now();
-        let timed =
-            |response: Response| (response.unwrap().unwrap().unwrap().index, begun.elapsed().as_secs());
+        let timed = |response: Response| (response.unwrap().unwrap().unwrap().index, begun.elapsed());
         held.take(indexes.len()).map(timed).collect().await
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_repeated_response_waits_for_the_next_one() {
         let passed = passed_on(&[1, 1, 2, 3, 3], stream::pending().boxed()).await;
-        assert_eq!(passed, [(1, 0), (1, 0), (2, 0), (3, 0), (3, 1)]);
+        assert_eq!(passed, [(1, AT_ONCE), (1, AT_ONCE), (2, AT_ONCE), (3, AT_ONCE), (3, HOLD_MAX)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_end_of_the_stream_releases_a_response() {
-        assert_eq!(passed_on(&[1, 1], stream::empty().boxed()).await, [(1, 0), (1, 0)]);
+        assert_eq!(passed_on(&[1, 1], stream::empty().boxed()).await, [(1, AT_ONCE), (1, AT_ONCE)]);
     }
 }
