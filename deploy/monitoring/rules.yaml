@@ -505,9 +505,9 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A storage member may have lost log entries, and can't get them back.
+          summary: A storage member runs outside Raft, because its files are gone or it has no ID.
           runbook_url: docs/operations/troubleshooting.md#stored-data-is-damaged
-          description: "{{ $labels.instance }} does not vote freely. Its log says what it waits for."
+          description: "{{ $labels.instance }} does not vote. Its log says what it waits for."
 
       - alert: PintleStorageMemoryBudgetExhausted
         expr: |

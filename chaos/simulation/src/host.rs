@@ -64,8 +64,10 @@ pub(crate) struct Host {
     pub(crate) lost_member: Option<u64>,
     /// Whether its files were ever damaged, or replaced by older ones.
     pub(crate) is_damaged: bool,
-    /// Whether a crash or a failed write may have left its log incomplete, and its member has not caught up since.
-    pub(crate) may_be_torn: bool,
+    /// Whether its next start is a restart by the member itself.
+    pub(crate) is_restarted: bool,
+    /// `--replace-lost-member`, which the chart sets.
+    pub(crate) replaces_lost_member: bool,
     /// Whether its member shares values with an API server, as embedded storage does.
     pub(crate) shares_values: bool,
     /// Whether its member was asked to stop.
@@ -131,7 +133,8 @@ impl Host {
             running: None,
             lost_member: None,
             is_damaged: false,
-            may_be_torn: false,
+            is_restarted: false,
+            replaces_lost_member: true,
             shares_values: false,
             is_stopping: false,
             restart_at: None,
@@ -159,7 +162,7 @@ impl Host {
 
     /// Whether the member runs, may vote, and is not affected by a fault of this machine.
     pub(crate) fn is_healthy(&self) -> bool {
-        self.node().is_some_and(|node| node.votes_freely() && !node.awaits_repair())
+        self.node().is_some_and(Node::is_in_raft)
             && !self.is_delayed()
             && self.disk.is_healthy()
     }
@@ -169,6 +172,8 @@ impl Host {
         net.note(format_args!("{} starts", self.address));
         let mut options = self.flags.options(self.address, self.timeouts, scale);
         options.resource_limits.store.shares_values = self.shares_values;
+        options.is_restarted = std::mem::take(&mut self.is_restarted);
+        options.replaces_lost_member = self.replaces_lost_member;
         let data_dir = Arc::new(self.disk.clone());
         let transport = NodeTransport { net: net.clone(), address: self.address };
         let results = Arc::new(Mutex::new(ProcessResults::default()));
@@ -268,7 +273,6 @@ impl Host {
     /// Kills the process. In a `power_loss`, data that was not synced may be lost.
     pub(crate) fn crash(&mut self, net: &Network, power_loss: Option<&mut Random>) {
         net.leave(self.address);
-        self.may_be_torn |= self.disk.log.has_unsynced_bytes() || self.disk.log.failures() > 0;
         self.disk = match power_loss {
             Some(random) => after_power_loss(&self.disk, random),
             None => self.disk.after_exit(),

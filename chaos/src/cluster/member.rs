@@ -116,6 +116,7 @@ impl Member {
             format!("--disk-reserve-bytes={}", self.reserve_bytes()),
             format!("--log-segment-bytes={SEGMENT_BYTES}"),
             format!("--snapshot-log-bytes={SNAPSHOT_LOG_BYTES}"),
+            "--replace-lost-member=true".to_owned(),
             "--client-cert-auth".to_owned(),
             "--peer-client-cert-auth".to_owned(),
         ];

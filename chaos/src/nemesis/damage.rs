@@ -14,6 +14,8 @@ use std::time::Duration;
 
 /// What a member logs for each repair.
 pub(super) const REPAIRING: &str = "repairing damaged data";
+/// What a member logs if it waits for somebody to stop it.
+const FROZEN: &str = "save a backup now";
 /// Time for the scrub to find damage. It rests for 8 s for each mebibyte of files.
 const SCRUB_TIMEOUT: Duration = Duration::from_secs(30);
 /// Size of the header of a log record: length and checksum.
@@ -63,8 +65,7 @@ impl Nemesis {
         Ok(())
     }
 
-    /// An older snapshot and the log must suffice. If there is none, or both are damaged, the member must fetch one
-    /// from another member, as soon as that has one that is recent enough.
+    /// An older snapshot and the log must suffice. If there is none, or both are damaged, the member must rejoin.
     pub(super) async fn flip_snapshot(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.kill_any(cluster).await?;
         let directory = cluster.members[index].directory();
@@ -84,11 +85,11 @@ impl Nemesis {
         std::fs::remove_dir_all(directory.join("state"))?;
 
         let log = restart(cluster, index).await?;
-        if !snapshots.is_empty() && !log.contains("a snapshot can't be used") {
+        if !snapshots.is_empty() && !log.contains(".snapshot is damaged") {
             self.add_violation(format!("m{index} did not detect a bit flip in its latest snapshot"));
         }
 
-        if log.contains("asking the other members") {
+        if log.contains("has rejoined") {
             self.note("restored from another member");
         } else if snapshots.len() > flipped {
             self.note("restored from the older snapshot");
@@ -149,7 +150,8 @@ impl Nemesis {
 
         let what = what?;
         let log = cluster.members[index].process.log.clone();
-        if within(SCRUB_TIMEOUT, async || log.since(length).contains(REPAIRING)).await {
+        let is_noticed = async || [REPAIRING, FROZEN].iter().any(|words| log.since(length).contains(words));
+        if within(SCRUB_TIMEOUT, is_noticed).await && log.since(length).contains(REPAIRING) {
             self.note(format!("{what}: repaired"));
             return cluster.heal().await;
         }

@@ -111,7 +111,7 @@ async fn files_that_were_set_aside_and_the_oldest_history_give_way_to_writes() {
     let newest = disk.write(1).await.unwrap();
     member.stop().await;
 
-    let set_aside = disk.path("data/set-aside/log");
+    let set_aside = disk.path("data/state/damaged");
     fs::create_dir_all(&set_aside).unwrap();
     // With the reserved space, which a start releases, a few MiB are missing.
     disk.leave_bytes(RESERVE / 2 + 4 * MIB).await;

@@ -25,7 +25,7 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     plan.ctl(&format!("snapshot save {}", backup.display())).await.assert_success();
     member.stop().await;
     let output = check().await.assert_success();
-    assert!(output.contains("starts: the state database is used"), "{output}");
+    assert!(output.contains("\nwhole\nlast intact entry: term "), "{output}");
 
     // A restored member has a snapshot.
     for member in restore_members(&backup, &Plan::new(1, "restored"), &directory).await {
@@ -39,7 +39,7 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     fs::write(&snapshot, bytes).unwrap();
 
     let ended = ctl(&["check", path.to_str().unwrap(), "-w", "json"]).await;
-    ended.assert_failure("some files are damaged");
+    ended.assert_failure("some files are damaged; the member repairs");
     let report: serde_json::Value = serde_json::from_str(&ended.stdout).unwrap();
     let files = report["files"].as_array().unwrap();
     let damaged = files.iter().filter(|file| file["condition"] == "DAMAGED");

@@ -1,6 +1,6 @@
 //! Members whose files are deleted while they run. They must not lose a write that they have acknowledged.
 
-use crate::support::{all_keys, get, put};
+use crate::support::{all_keys, get, put, start_members};
 use futures_util::future::join_all;
 use pintle_storage::Storage;
 use pintle_testkit::eventually;
@@ -25,10 +25,28 @@ const ACTIVITIES: [Activity; 3] = [Activity::Idle, Activity::Writes, Activity::B
 const EVERYTHING: &[&str] = &[];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn member_that_was_not_removed_repairs_its_emptied_directory() {
-    for activity in ACTIVITIES {
-        assert_repair(3, EVERYTHING, activity).await;
-    }
+async fn emptied_member_waits_to_be_stopped_and_rejoins_when_it_is_told_to() {
+    let directory = Directory::new();
+    let plan = Plan::new(3, "emptied");
+    let data = directory.path().join(Plan::name(0));
+    let mut members = start_members(&plan, &directory).await;
+    let mut member = members.remove(0);
+
+    let is_frozen = || {
+        assert!(!member.has_ended() && !member.log().contains("restarting"));
+        member.log().contains("stop this member instead")
+    };
+    let acknowledged = delete_and_act(&plan, &data, EVERYTHING, Activity::Writes, is_frozen).await;
+    member.stop().await;
+
+    let (_, log) = plan.start(0, &data).ended().await;
+    let consent = data.join("replace-lost-member");
+    assert!(log.contains(&format!("`touch {}`", consent.display())), "{log}");
+
+    fs::write(&consent, "").unwrap();
+    let _member = plan.start(0, &data);
+    assert_has_keys(&plan, &acknowledged).await;
+    assert!(!consent.exists());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -37,19 +55,20 @@ async fn busy_member_repairs_a_deleted_state_database() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sole_member_repairs_a_deleted_log() {
-    join_all(ACTIVITIES.map(|activity| assert_repair(1, &["log"], activity))).await;
+async fn sole_member_without_its_log_keeps_all_writes_for_the_procedure() {
+    let cases: [(&[&str], Activity); 5] = [
+        (&["log"], Activity::Idle),
+        (&["log"], Activity::Writes),
+        (&["log"], Activity::BeginsLogSegment),
+        (&["state", "log"], Activity::Writes),
+        (&["snapshots", "state", "log"], Activity::Writes),
+    ];
+    join_all(cases.map(|(names, activity)| assert_rescue_by_procedure(names, activity))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sole_member_writes_deleted_data_again_from_its_open_files() {
-    let cases: [&[&str]; 5] = [
-        &["state"],
-        &["snapshots", "state"],
-        &["state", "log"],
-        &["snapshots", "state", "log"],
-        &["member.json", "member.copy"],
-    ];
+    let cases: [&[&str]; 2] = [&["state"], &["snapshots", "state"]];
     join_all(cases.map(|names| assert_repair(1, names, Activity::Writes))).await;
 }
 
@@ -75,8 +94,8 @@ async fn sole_voter_goes_on_when_its_directory_is_moved_back() {
     plan.ctl("put key value").await.assert_success();
     let moved = directory.path().join("moved");
     fs::rename(&data, &moved).unwrap();
-    eventually!(member.log().contains("save a backup now")).await;
-    assert!(!member.has_ended() && !member.log().contains("restarting") && !data.exists());
+    eventually!(member.log().contains("directory is moved back")).await;
+    assert!(!member.has_ended() && !data.exists());
 
     fs::rename(&moved, &data).unwrap();
     assert_has_keys(&plan, &["key".to_owned()]).await;
@@ -101,7 +120,7 @@ async fn sole_member_spares_a_restored_directory() {
 
     delete(&data, EVERYTHING);
     fs::rename(&restored, &data).unwrap();
-    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    eventually!(member.log().contains("save a backup now") || member.log().contains("restarting")).await;
     assert!(plan.ctl("get later").await.assert_success().contains("value"));
     member.stop().await;
     assert_eq!(fs::read(data.join("member.json")).unwrap(), restored_identity);
@@ -150,7 +169,7 @@ async fn member_spares_its_volume_when_that_is_mounted_late() {
     plan.healthy().await;
     delete(&data, EVERYTHING);
     fs::rename(&volume, &data).unwrap();
-    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    eventually!(member.log().contains("save a backup now") || member.log().contains("restarting")).await;
     member.stop().await;
 
     assert_eq!(fs::read(data.join("member.json")).unwrap(), identity);
@@ -182,7 +201,7 @@ async fn member_spares_an_earlier_copy_that_overwrites_its_open_files() {
     // The member could still be writing the deletion to its state database.
     delete(&data, &["state"]);
     copy(&cold, &data);
-    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    eventually!(member.log().contains("save a backup now") || member.log().contains("restarting")).await;
     member.stop().await;
 
     let _member = plan.start(0, &data);
@@ -203,7 +222,7 @@ async fn member_does_not_take_a_replaced_log_for_damage() {
 
     let segment = fs::read_dir(&earlier).unwrap().next().unwrap().unwrap();
     fs::rename(segment.path(), data.join("log").join(segment.file_name())).unwrap();
-    eventually!(member.log().contains("now has other files") || member.log().contains("restarting")).await;
+    eventually!(member.log().contains("save a backup now") || member.log().contains("restarting")).await;
     member.stop().await;
     assert_eq!(pintle_testkit::visible_entries(&data.join("snapshots")).len(), 0);
 }
@@ -220,15 +239,15 @@ async fn removed_member_leaves_its_emptied_directory_empty() {
 
     // With this timeout, the member stays a follower, and misses its files before it misses its leader.
     member.stop().await;
-    let member = plan.start_with(1, &data, &["--election-timeout=30000"]);
+    let mut member = plan.start_with(1, &data, &["--election-timeout=30000"]);
     plan.healthy().await;
 
     plan.remove(1).await;
     delete(&data, EVERYTHING);
 
-    let (_, log) = member.ended().await;
-    assert!(log.contains("was removed from the cluster"), "{log}");
-    assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{log}");
+    eventually!(member.log().contains("was removed from the cluster") || member.log().contains("save a backup now")).await;
+    member.kill();
+    assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{}", member.log());
 }
 
 /// Deletes files of the first member, which must then restart by itself.
@@ -247,6 +266,25 @@ async fn assert_repair(count: usize, names: &[&str], activity: Activity) {
     assert_has_keys(&plan, &acknowledged).await;
     let member_file = fs::read_to_string(data(0).join("member.json")).unwrap();
     assert!(member_file.contains(r#""repairs""#), "{member_file}");
+}
+
+/// Deletes files of a sole member, stops it without a backup, and runs the command that its next start prints.
+async fn assert_rescue_by_procedure(names: &[&str], activity: Activity) {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let plan = Plan::new(1, "procedure");
+    let member = plan.start(0, &data);
+    let is_frozen = || member.log().contains("save a backup now");
+    let acknowledged = delete_and_act(&plan, &data, names, activity, is_frozen).await;
+    member.stop().await;
+
+    let command = format!("accept-loss {}", data.display());
+    let (_, log) = plan.start(0, &data).ended().await;
+    assert!(log.contains(&format!("`pintle ctl {command}`")), "{names:?}, {activity:?}: {log}");
+    plan.ctl(&command).await.assert_success();
+
+    let _member = plan.start(0, &data);
+    assert_has_keys(&plan, &acknowledged).await;
 }
 
 /// Empties the directory of a sole member, and takes the steps that the manual describes.
@@ -315,7 +353,7 @@ async fn delete_and_act(
 }
 
 /// Whether the member has applied the last entry of a new cluster.
-pub(super) fn has_last_format(data: &Path) -> bool {
+fn has_last_format(data: &Path) -> bool {
     fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#)
 }
 
@@ -344,7 +382,7 @@ async fn assert_has_keys(plan: &Plan, acknowledged: &[String]) {
 }
 
 /// Overwrites the files of a directory in place.
-pub(super) fn copy(from: &Path, to: &Path) {
+fn copy(from: &Path, to: &Path) {
     assert!(
         std::process::Command::new("cp").arg("-a").arg(from.join(".")).arg(to).status().unwrap().success()
     );

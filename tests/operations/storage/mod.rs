@@ -3,6 +3,7 @@
 mod configuration;
 mod crash_points;
 mod deleted_files;
+mod ext4;
 mod health;
 mod memory;
 mod metrics;

@@ -7,7 +7,7 @@
 //! - An old disk: the others have committed an entry without it. Otherwise it could elect a leader that lacks
 //!   an acknowledged write, and nobody could notice.
 //!
-//! The member recovers by itself. The operator replaces it only if its disk is empty, and its flags do not lead it to its
+//! The member has `--replace-lost-member`, so it recovers by itself. The operator replaces it only if its disk is empty, and its flags do not lead it to its
 //! cluster.
 
 use crate::host::{Host, MEMBERS};
@@ -167,7 +167,7 @@ impl Simulation {
                 self.set_loss(None);
             }
             Stage::Wiped { committed, .. }
-                if node.is_some_and(|node| node.votes_freely() && node.progress().last >= committed) =>
+                if node.is_some_and(|node| node.is_in_raft() && node.progress().last >= committed) =>
             {
                 self.count("EmptyDiskCaughtUp");
                 self.hosts[address].lost_member = None;

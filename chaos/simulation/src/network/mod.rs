@@ -25,7 +25,6 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use pintle_raftstore::node::Node;
 use pintle_raftstore::raft::{PeerError, Rejection};
-use pintle_wire::pintle::peer::IntroduceResponse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -65,8 +64,6 @@ struct State {
     /// Members whose own calls work, while the calls of other members to them hang.
     firewalled: BTreeSet<Address>,
     up: BTreeMap<Address, ReachableNode>,
-    /// The introductions of members whose starts wait. In a real process, the peer URLs give them out between the attempts.
-    waiting: BTreeMap<Address, IntroduceResponse>,
     trace: Trace,
     /// Leader of each term, according to messages.
     leaders: BTreeMap<u64, u64>,
@@ -118,7 +115,6 @@ impl Network {
             cut: BTreeSet::new(),
             firewalled: BTreeSet::new(),
             up: BTreeMap::new(),
-            waiting: BTreeMap::new(),
             trace,
             leaders: BTreeMap::new(),
             violations: Vec::new(),
@@ -204,22 +200,11 @@ impl Network {
     }
 
     pub(crate) fn join(&self, address: Address, up: ReachableNode) {
-        self.leave(address);
         self.0.lock().up.insert(address, up);
     }
 
-    /// Lets a member that has not started respond to surveys, until it joins or leaves.
-    pub(crate) fn join_waiting(&self, address: Address, introduction: IntroduceResponse) {
-        self.0.lock().waiting.insert(address, introduction);
-    }
-
     pub(crate) fn leave(&self, address: Address) {
-        self.0.lock().waiting.remove(&address);
         self.0.lock().up.remove(&address);
-    }
-
-    fn waiting(&self, address: Address) -> Option<IntroduceResponse> {
-        self.0.lock().waiting.get(&address).cloned()
     }
 
     pub(crate) fn up(&self, address: Address) -> Option<ReachableNode> {

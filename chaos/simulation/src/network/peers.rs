@@ -50,11 +50,7 @@ impl Transport for NodeTransport {
             let from = self.address;
             let options =
                 RequestOptions { from, to, member: None, time: INTRODUCE_TIMEOUT, kind: "introduce" };
-            match self.net.call(options, |node| async move { Ok(node.introduce_for_peer()) }.boxed()).await {
-                // The request has reached the machine, and no member runs there.
-                Err(refused @ PeerError::Unreachable(_)) => self.net.waiting(to).ok_or(refused),
-                outcome => outcome,
-            }
+            self.net.call(options, |node| async move { Ok(node.introduce_for_peer()) }.boxed()).await
         })
     }
 

@@ -6,7 +6,8 @@
 //!
 //! - No linearizable read ever lacks an acknowledged write.
 //! - No member ID votes from two directories.
-//! - The cluster recovers by itself, unless a majority has lost its data for good.
+//! - The cluster recovers, unless a majority has lost its data for good. Only an empty directory or log, mixed files and
+//!   deleted files need the operator.
 //! - Files that are deleted under running members can still be backed up.
 //! - A restored directory keeps every byte.
 
@@ -30,38 +31,46 @@ const ROUNDS: usize = 2;
 /// Writes at this interval overlap, so that some entry is always on its way.
 const WRITE_INTERVAL: u64 = SECOND / 100;
 
+/// The rows are those of the table in `docs/operations/disk-damage.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mishap {
-    /// Members start without their volumes, which are mounted again later.
-    MissingVolume,
-    /// Members start with new disks.
-    NewDisk,
-    /// Members start with a copy of another member's directory, and get their own back later.
-    ForeignCopy,
-    /// Reads fail for a while, although the files are intact.
-    ReadErrors,
-    /// Files are deleted under running members.
-    DeletedFiles,
-    /// A member loses all but its first entries, and the others fail while it catches up.
-    InterruptedRepair,
-    /// The calls to the leader hang, and its own calls work.
+    /// Row 1: all members lose power, and only a majority returns.
+    PowerCut,
+    /// Row 1: the calls to the leader hang, and its own calls work.
     UnreachableLeader,
-    /// Disks go back to an earlier copy. Acknowledged writes may be lost.
+    /// Rows 2 and 3: reads fail for a while, although the files are intact.
+    ReadErrors,
+    /// Row 3: the logs of a minority are damaged.
+    DamagedLog,
+    /// Rows 3 and 4: a member loses all but its first entries, and the others fail while it catches up.
+    InterruptedRepair,
+    /// Rows 4 and 5: members start without their volumes, which are mounted again later.
+    MissingVolume,
+    /// Row 4: members start with new disks.
+    NewDisk,
+    /// Row 5: disks go back to an earlier copy. Acknowledged writes may be lost.
     RolledBack,
-    /// A restored directory is copied over that of each running member.
+    /// Row 6: files are deleted under running members.
+    DeletedFiles,
+    /// Row 6: a restored directory is copied over that of each running member.
     RestoreOverRunning,
+    /// Row 7: members start with a copy of another member's directory, and get their own back later.
+    ForeignCopy,
 }
 
-const MISHAPS: [Mishap; 9] = [
+/// Their number has no factor in common with [`HOSTS`], so that each meets each size of cluster.
+const MISHAPS: [Mishap; 11] = [
+    Mishap::PowerCut,
+    Mishap::UnreachableLeader,
+    Mishap::ReadErrors,
+    Mishap::DamagedLog,
+    Mishap::InterruptedRepair,
     Mishap::MissingVolume,
     Mishap::NewDisk,
-    Mishap::ForeignCopy,
-    Mishap::ReadErrors,
-    Mishap::DeletedFiles,
-    Mishap::InterruptedRepair,
-    Mishap::UnreachableLeader,
     Mishap::RolledBack,
+    Mishap::DeletedFiles,
     Mishap::RestoreOverRunning,
+    Mishap::ForeignCopy,
 ];
 
 /// Whether another round can follow.
@@ -129,7 +138,7 @@ impl Mishaps {
         self.delete_logs_during_writes().map_err(|violation| format!("all logs were deleted: {violation}"))
     }
 
-    /// No snapshot has the entries that are not applied yet. The processes have them, so no operator is needed.
+    /// No snapshot has the entries that are not applied yet. Only the processes have them.
     fn delete_logs_during_writes(&mut self) -> Result<(), String> {
         self.begin_round()?;
         self.simulation().count("DeletedLogs");
@@ -139,7 +148,7 @@ impl Mishaps {
         }
         self.write_without_pause(SECOND)?;
         self.observe(SECOND)?;
-        self.expect_recovery().map(drop)
+        self.expect_backup()
     }
 
     fn write_without_pause(&mut self, time: u64) -> Result<(), String> {
@@ -162,10 +171,12 @@ impl Mishaps {
         self.members = self.simulation().running();
         self.tolerated = (self.members.len() - 1) / 2;
         self.hidden.clear();
+        let has_chart = self.random().one_in(2);
         for address in self.members.clone() {
             // As the manual says, the flags name all members.
             let host = &mut self.script.simulation.hosts[address];
             host.is_damaged = true;
+            host.replaces_lost_member = has_chart;
             if host.flags.members != self.members {
                 host.flags = Flags::added(self.members.clone());
             }
@@ -178,6 +189,8 @@ impl Mishaps {
         self.simulation().net.note(format_args!("mishap: {mishap:?}"));
         self.simulation().count(format!("{mishap:?}"));
         match mishap {
+            Mishap::PowerCut => self.cut_power(),
+            Mishap::DamagedLog => self.damage_logs(),
             Mishap::MissingVolume => self.swap_directories(|_| Disk::default()),
             Mishap::ForeignCopy => self.swap_directories(Disk::after_exit),
             Mishap::NewDisk => self.replace_disks(),
@@ -188,6 +201,45 @@ impl Mishaps {
             Mishap::RolledBack => self.roll_back(),
             Mishap::RestoreOverRunning => self.restore_over_running(),
         }
+    }
+
+    fn cut_power(&mut self) -> Round {
+        let time = self.random().within(SECOND / 50, SECOND / 5);
+        self.write_without_pause(time)?;
+        self.script.begin_write();
+        self.observe_up_to(WRITE_INTERVAL)?;
+        for address in self.members.clone() {
+            self.script.stop(address, Moment::PowerLoss)?;
+        }
+
+        let absent = self.victims(self.tolerated);
+        let returning = self.others(&absent);
+        self.start(&returning);
+        self.expect_reads_on(&returning)?;
+        self.expect_recovery()
+    }
+
+    fn damage_logs(&mut self) -> Round {
+        self.maybe_change_members()?;
+        let victims = self.victims(self.tolerated);
+        self.stop_all(&victims)?;
+        for victim in &victims {
+            directories::damage_log(self.disk(*victim));
+        }
+        self.start(&victims);
+        self.kill_some()?;
+        self.expect_recovery()
+    }
+
+    /// Any member may fail at any point of a rejoin.
+    fn kill_some(&mut self) -> Result<(), String> {
+        for _ in 0..self.random().below(4) {
+            self.observe_up_to(SECOND / 2)?;
+            let killed = self.victims(1)[0];
+            let is_power_cut = self.random().one_in(2);
+            self.simulation().crash(killed, is_power_cut);
+        }
+        Ok(())
     }
 
     /// Some members run on another directory for a while. `substitute` makes it from that of an intact member.
@@ -229,13 +281,7 @@ impl Mishaps {
             self.mount(*victim, Disk::default());
         }
         self.start(&victims);
-
-        // Any member may fail at any point of the replacement.
-        for _ in 0..self.random().below(4) {
-            self.observe_up_to(SECOND / 2)?;
-            let crashed = self.victims(1)[0];
-            self.simulation().crash(crashed, false);
-        }
+        self.kill_some()?;
         if victims.len() <= self.tolerated {
             return self.expect_recovery();
         }
@@ -306,10 +352,7 @@ impl Mishaps {
         for other in self.others(&[first]) {
             self.simulation().shut_down(other);
         }
-        self.observe(SECOND)?;
-        // Two intact members outvote this one, so not even this haste may lose a write.
-        directories::accept_loss(self.disk(first));
-        self.observe(2 * SECOND)?;
+        self.observe(3 * SECOND)?;
         self.expect_recovery()
     }
 

@@ -5,7 +5,7 @@ use crate::disk_contents::oversized_record;
 use crate::host::{BATCH_BYTES, Flags, Host, ProcessEvent};
 use crate::network::Address;
 use crate::operator::MachineChange;
-use pintle_raftstore::node::{FatalError, Node, StartError};
+use pintle_raftstore::node::{FatalError, Part, StartError};
 use pintle_raftstore::{log, store};
 
 /// Timeout for a member to stop after its log has failed.
@@ -39,8 +39,6 @@ impl Simulation {
     /// Kills a member, which stays down until it is started.
     pub(crate) fn shut_down(&mut self, address: Address) {
         self.crash(address, false);
-        // A member whose start waits responds between two attempts, too.
-        self.net.leave(address);
         self.hosts[address].restart_at = None;
     }
 
@@ -89,7 +87,7 @@ impl Simulation {
                 ProcessEvent::None => {}
                 ProcessEvent::Started => {
                     self.net.note(format_args!("{address} has started"));
-                    self.check_doubt(address);
+                    self.check_log_repairs(address);
                 }
                 ProcessEvent::StartFailed(error) => {
                     if self.may_exit {
@@ -97,11 +95,11 @@ impl Simulation {
                     } else {
                         self.handle_failed_start(address, &error);
                     }
-                    if let Some(introduction) = error.introduction() {
-                        self.net.join_waiting(address, introduction.clone());
-                    }
                 }
-                ProcessEvent::Ended(reason) if self.may_exit => self.note_exit(address, reason.to_string()),
+                ProcessEvent::Ended(reason) if self.may_exit => {
+                    self.note_exit(address, reason.to_string());
+                    self.hosts[address].is_restarted = reason.is_repaired_by_restart();
+                }
                 ProcessEvent::Ended(reason) => self.handle_stop(address, &reason),
                 ProcessEvent::Crashed(point) => {
                     self.net.note(format_args!("{address} has reached the crash point {point}"));
@@ -120,15 +118,11 @@ impl Simulation {
         self.crash(address, false);
     }
 
-    /// A member that has started may be in doubt only for a reason that the simulation knows.
-    fn check_doubt(&mut self, address: Address) {
-        let host = &mut self.hosts[address];
-        match host.node().and_then(Node::doubt) {
-            None => host.may_be_torn = false,
-            Some(_) if host.is_damaged || host.may_be_torn => self.count("Doubts"),
-            Some(doubt) => {
-                self.violations.push(format!("node {address} is in doubt without a reason: {doubt}"))
-            }
+    /// Kills, power cuts and failed writes must leave a whole directory.
+    fn check_log_repairs(&mut self, address: Address) {
+        let host = &self.hosts[address];
+        if !host.is_damaged && host.node().is_some_and(|node| node.repairs(Part::Log) > 0) {
+            self.violations.push(format!("node {address} has repaired its log, or rejoined, without a reason"));
         }
     }
 
@@ -141,14 +135,7 @@ impl Simulation {
             return;
         }
 
-        let is_refusal = matches!(
-            error,
-            StartError::LostEntries { .. }
-                | StartError::LostLog { .. }
-                | StartError::LostData { .. }
-                | StartError::NoSnapshot { .. }
-                | StartError::Waiting { .. }
-        );
+        let is_refusal = matches!(error, StartError::Refused(FatalError::NotWhole(_)) | StartError::Waiting(_));
         if self.may_refuse && is_refusal {
             self.refusals.insert(error.to_string());
         } else if !self.may_fail_to_start(address, error) {
@@ -170,7 +157,8 @@ impl Simulation {
             StartError::Store(store::OpenError::Snapshot(_)) | StartError::DataDir(_) => {
                 disk.snapshots.failures() > 0 || (*is_damaged && !disk.is_healthy())
             }
-            _ if error.awaits_other_members() => *is_damaged,
+            StartError::Waiting(_) => *is_damaged,
+            StartError::StateUnavailable(_) => !disk.is_healthy() || disk.has_failed(),
             // The member will be added again, or the other members do not respond yet.
             StartError::NoResponse(_) | StartError::NotAdded(_) => flags.existing,
             // The log failed during the start.
@@ -201,6 +189,7 @@ impl Simulation {
         {
             self.count("RestartsForRepair");
             self.crash(address, false);
+            self.hosts[address].is_restarted = true;
             return self.start(address);
         }
 

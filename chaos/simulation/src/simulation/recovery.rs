@@ -88,7 +88,7 @@ impl Simulation {
             return false;
         }
 
-        if !self.nodes().all(|node| node.votes_freely() && !node.awaits_repair()) {
+        if !self.nodes().all(Node::is_in_raft) {
             return false;
         }
 
@@ -103,14 +103,14 @@ impl Simulation {
         let hosts = self.running().into_iter().map(|address| match self.hosts[address].node() {
             None => format!("{address} is starting"),
             Some(node) => format!(
-                "{address} ({:x}): {:x?}, voters {:x?}, {:?}, revision {}, leases {}, doubt {:?}",
+                "{address} ({:x}): {:x?}, voters {:x?}, {:?}, revision {}, leases {}, recovery {:?}",
                 node.identity().member,
                 node.leadership(),
                 node.voter_sets(),
                 node.progress(),
                 node.revision(),
                 node.store().leases().len(),
-                node.doubt()
+                node.recovery_status()
             ),
         });
         format!("{:#?}; {:x?}", hosts.collect::<Vec<_>>(), self.pending.lock())

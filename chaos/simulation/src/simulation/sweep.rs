@@ -1,7 +1,7 @@
 //! One case of the sweep over all kinds of damage: writes, damage, the most dangerous order of restarts, and a verdict.
 //!
-//! The verdict follows from one rule, and not from what the members say about themselves: if one intact copy of each
-//! committed entry exists, the cluster keeps it and repairs itself. Otherwise it stops and says what is lost.
+//! The verdict follows from the promise, and not from what the members say about themselves: while a majority has whole
+//! directories, the cluster loses nothing and repairs itself. Otherwise it stops, and names the offline procedure.
 
 use super::script::{Moment, Script};
 use super::{SECOND, Simulation};
@@ -16,9 +16,8 @@ use pintle_fakedisk::Disk;
 use pintle_raftstore::executor;
 use pintle_raftstore::files::Files;
 use pintle_raftstore::log::{self, FoundLog, WitnessLocation};
-use pintle_raftstore::node::{MemberFile, Part, accept_loss_in};
+use pintle_raftstore::node::{MemberFile, Part};
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::Arc;
 
 /// Time for the members to elect a leader that lacks a write, while the member that has it is down.
@@ -42,11 +41,11 @@ pub enum Layout {
 /// How a case has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// All writes are kept, no damage is left, and a repair or a doubt was reported.
+    /// All writes are kept, no damage is left, and a repair was reported.
     Repaired,
     /// The same without a report: the damage has hit nothing that is in use, or looks like an earlier state of a file.
     Harmless,
-    /// Writes may be lost, and the members have stopped and said so.
+    /// The members have stopped and named the offline procedure, which has restored them.
     Stopped,
     /// The last write is lost on all members that had it, in a way that a power loss before its acknowledgement
     /// also explains. The cluster has started.
@@ -144,9 +143,8 @@ impl Sweep {
 
         let has_repairs =
             self.script.simulation.nodes().any(|node| Part::ALL.iter().any(|part| node.repairs(*part) > 0));
-        let was_reported = has_repairs || self.script.simulation.counts.contains_key("Doubts");
         self.check_all_vote()?;
-        Ok(if was_reported { Verdict::Repaired } else { Verdict::Harmless })
+        Ok(if has_repairs { Verdict::Repaired } else { Verdict::Harmless })
     }
 
     /// Starts the cluster, and fills all its files.
@@ -265,7 +263,7 @@ impl Sweep {
         }
     }
 
-    /// A cluster that does not recover must name its choices, and go on when an operator accepts the loss.
+    /// A cluster that does not recover must name the procedure, and go on after it.
     fn judge_stop(
         &mut self,
         target: Target,
@@ -278,22 +276,13 @@ impl Sweep {
             return Err("the cluster has stopped although its logs are intact".to_owned());
         }
 
-        let doubts = self.script.simulation.nodes().filter_map(|node| node.doubt());
-        let messages: Vec<String> = doubts.chain(self.script.simulation.refusals.iter().cloned()).collect();
-        if messages.is_empty()
-            || !messages.iter().all(|message| message.to_lowercase().contains("restore a backup"))
-        {
-            return Err(format!("the cluster has stopped without naming the choices: {messages:?}"));
-        }
-        if !messages.iter().all(|message| message.contains("pintle ctl accept-loss")) {
-            return Ok(Verdict::Stopped);
+        let messages = &self.script.simulation.refusals;
+        if messages.is_empty() || !messages.iter().all(|message| message.contains("pintle ctl accept-loss")) {
+            return Err(format!("the cluster has stopped without naming the procedure: {messages:?}"));
         }
 
-        for host in self.script.simulation.hosts.iter().filter(|host| host.is_damaged) {
-            accept_loss_in(Arc::new(host.disk.root.clone()), Path::new(""))
-                .map_err(|error| error.to_string())?;
-        }
-        self.script.await_recovery().map_err(|_| "the cluster does not go on after its loss was accepted")?;
+        self.script.simulation.accept_loss(if self.layout == Layout::TwoOfThree { MEMBERS } else { 1 })?;
+        self.script.await_recovery().map_err(|_| "the cluster does not go on after the procedure")?;
         self.script.write()?;
 
         let lost = self.script.lost_keys()?;

@@ -37,6 +37,7 @@ pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> O
         resource_limits: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
         is_disposable: false,
         replaces_lost_member: true,
+        is_restarted: false,
         since_epoch: || Duration::from_secs(1_000_000_000),
     }
 }

@@ -1,11 +1,11 @@
-//! Members whose disks have lost data: they recover everything that they acknowledged, fetch it from others,
+//! Members whose disks have lost data: they recover everything that they acknowledged, rejoin their cluster,
 //! or fail to start and name the damaged file.
 
 use crate::fixtures::{in_process_options, put, snapshot, wait_until_voting};
 use pintle_fakedisk::Disk;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::Files;
-use pintle_raftstore::node::{Node, StartError, accept_loss_in};
+use pintle_raftstore::node::{FatalError, MemberFile, Node, StartError};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use std::path::Path;
@@ -76,13 +76,13 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
     damage_snapshot(&disk, &names[0]);
     let nothing = Disk { volume: MemoryVolume::new(), ..disk.clone() };
     let error = start(&nothing, 0, 1, &transport).await.unwrap_err().to_string();
-    for word in [names[0].as_str(), "is damaged at byte", "pintle ctl snapshot restore"] {
+    for word in [names[0].as_str(), "is damaged at byte", "restore a backup"] {
         assert!(error.contains(word), "{word} is missing in: {error}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
+async fn a_member_with_a_damaged_installed_snapshot_rejoins() {
     let transport = InProcessTransport::default();
     let disks: Vec<Disk> = (0..3).map(|_| Disk::default()).collect();
     let mut nodes = Vec::new();
@@ -123,7 +123,8 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
 
     // Its state database is the one from before the snapshot was installed: like sled, it guarantees no durability.
     let lost = Disk { volume: before, ..disks[victim].clone() };
-    let node = start(&lost, victim, 3, &transport).await.unwrap();
+    let node = eventually!(start(&lost, victim, 3, &transport).await).await;
+    assert_ne!(node.identity().member, ids[victim]);
     eventually!(node.hash_kv(0).is_ok_and(|found| found == hash)).await;
 }
 
@@ -141,8 +142,19 @@ async fn a_failed_snapshot_stops_no_member() {
     put_keys(&node, 5).await;
 }
 
+/// Leaves only what release 0.2.0 writes into `member.json`.
+fn downgrade_member_file(disk: &Disk) {
+    let identity = MemberFile::open(disk).unwrap().identity().unwrap();
+    let json = format!(
+        r#"{{"format": 2, "cluster": "{:x}", "member": "{:x}", "token": "test"}}"#,
+        identity.cluster, identity.member
+    );
+    disk.root.list().unwrap().iter().for_each(|name| disk.root.delete(name));
+    disk.root.create("member.json", 0).unwrap().write_at(json.as_bytes(), 0).unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
+async fn a_state_ahead_of_its_log_is_accepted_only_from_an_earlier_release() {
     let (disk, transport, node) = start_single().await;
     put_keys(&node, 10).await;
     // Entries that its own disk lost, but the other members had.
@@ -155,6 +167,10 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
     transport.leave(node.identity().member);
 
     let lost = Disk { log: shorter.log, root: shorter.root, ..disk.clone() };
+    let error = start(&lost, 0, 1, &transport).await.unwrap_err().to_string();
+    assert!(error.contains("which its log lacks"), "{error}");
+
+    downgrade_member_file(&lost);
     let node = start(&lost, 0, 1, &transport).await.unwrap();
     assert_eq!(node.revision(), revision);
     let progress = node.progress();
@@ -177,11 +193,9 @@ async fn a_single_member_without_its_log_does_not_start() {
     transport.leave(member);
 
     let fresh = Disk::default();
-    let earlier = disk.root.after_exit();
-    let cluster = pintle_raftstore::node::MemberFile::open(&disk).unwrap().identity().unwrap().cluster;
-    let json = format!(r#"{{"format": 2, "cluster": "{cluster:x}", "member": "{member:x}", "token": "t"}}"#);
-    earlier.list().unwrap().iter().for_each(|name| earlier.delete(name));
-    earlier.create("member.json", 0).unwrap().write_at(json.as_bytes(), 0).unwrap();
+    let earlier = disk.after_exit();
+    downgrade_member_file(&earlier);
+    let earlier = earlier.root;
 
     let without = |log: bool, snapshots: bool, volume: bool, has_log: bool| Disk {
         log: if log { fresh.log.after_exit() } else { disk.log.clone() },
@@ -201,15 +215,11 @@ async fn a_single_member_without_its_log_does_not_start() {
     ];
     for (index, lost) in cases.iter().enumerate() {
         match start(lost, 0, 1, &transport).await {
-            Err(StartError::LostLog { member: named, .. }) if index < 3 => assert_eq!(named, member),
-            Err(StartError::LostData { member: named, .. }) if index == 3 => assert_eq!(named, member),
+            Err(StartError::Refused(FatalError::NotWhole(why))) if why.contains("log/ is empty or missing") => {}
             other => panic!("case {index}: {other:?}"),
         }
         assert!(lost.log.list().unwrap().is_empty(), "case {index}");
     }
-
-    let accepted = accept_loss_in(Arc::new(cases[3].root.clone()), Path::new("")).unwrap();
-    assert_eq!(accepted, None, "the loss of all data would leave an empty cluster");
 
     // It starts when the log's disk is mounted again.
     let node = start(&without(false, false, false, true), 0, 1, &transport).await.unwrap();

@@ -1,6 +1,7 @@
 //! Integration tests of the Raft storage.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+mod accept_loss;
 mod embedded;
 mod fixtures;
 mod log;
@@ -34,6 +35,11 @@ fn files_below(directory: &Path) -> Vec<PathBuf> {
 
     files.sort();
     files
+}
+
+/// All files below a directory, with their contents.
+fn contents_below(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    files_below(directory).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
 /// Not with `cp`: until a child process has started, it holds the sockets and file locks of all running tests.

@@ -1,21 +1,25 @@
-//! Damage that the sweep of the simulation can't cause or judge: files of earlier releases, contradicting leaders, and
+//! Damage that the sweep of the simulation can't cause or judge: files of earlier releases, slow and deleted logs, and
 //! snapshots in transit.
 
-use crate::fixtures::{count_keys, failure, get, in_process_options, put, snapshot, wait_until_voting};
+use crate::fixtures::{count_keys, get, in_process_options, put, snapshot, wait_until_voting};
 use futures_util::StreamExt;
 use futures_util::stream;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::files::Files;
-use pintle_raftstore::node::{DataDirError, Node, Part, StartError, accept_loss_in};
+use pintle_raftstore::log::EntryId;
+use pintle_raftstore::node::{FatalError, Node, Part, StartError};
 use pintle_raftstore::peers::InProcessTransport;
+use pintle_raftstore::snapshots::SnapshotFile;
 use pintle_testkit::eventually;
-use pintle_wire::pintle::peer::{AppendRequest, FetchSnapshotRequest, InstallSnapshotRequest, SnapshotPart};
-use pintle_wire::pintle::raft::{Entry, LogId, Vote};
+use pintle_wire::pintle::peer::{AppendRequest, InstallSnapshotRequest, SnapshotHead, SnapshotPart};
+use pintle_wire::pintle::raft::{Entry, LogId, Membership, Vote};
 use prost::Message;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 const PRECIOUS: &[u8] = b"acknowledged-to-the-client";
+const PART_BYTES: usize = 1 << 20;
 
 /// Eight bytes for each word, which can't be compressed.
 fn noise(words: usize) -> Vec<u8> {
@@ -28,22 +32,15 @@ struct Cluster {
     transport: InProcessTransport,
     disks: Vec<Disk>,
     nodes: Vec<Option<Node>>,
-    /// Whether the members keep their newest entries in memory.
-    caches_entries: bool,
 }
 
 impl Cluster {
     async fn start(size: usize) -> Cluster {
-        Cluster::start_with(size, true).await
-    }
-
-    async fn start_with(size: usize, caches_entries: bool) -> Cluster {
         let disks = (0..size).map(|_| Disk::default()).collect();
         let mut cluster = Cluster {
             transport: InProcessTransport::default(),
             disks,
             nodes: vec![None; size],
-            caches_entries,
         };
         for index in 0..size {
             cluster.restart(index).await.unwrap();
@@ -60,9 +57,6 @@ impl Cluster {
         options.resource_limits.log.segment_bytes = 1 << 16;
         // So the log has the only copy of the last writes.
         options.resource_limits.store.write_after = std::time::Duration::from_secs(3600);
-        if !self.caches_entries {
-            options.resource_limits.log.cached_bytes = 0;
-        }
 
         let node = Node::start_at(Arc::new(self.disks[index].clone()), options, &self.transport).await?;
         self.transport.join(node.clone());
@@ -87,12 +81,6 @@ impl Cluster {
         eventually!(self.nodes.iter().position(is_leader)).await
     }
 
-    fn isolate(&self, index: usize) {
-        for other in (0..self.nodes.len()).filter(|other| *other != index) {
-            self.transport.cut(self.node(index).identity().member, self.node(other).identity().member);
-        }
-    }
-
     /// The newest segment of a member's log, and the offset of [`PRECIOUS`] in it.
     fn find_precious(&self, index: usize) -> (String, usize) {
         let log = &self.disks[index].log;
@@ -113,141 +101,70 @@ impl Cluster {
         self.disks[index].log.damage(&name, |bytes| bytes[offset..].fill(0));
     }
 
-    fn accept_loss(&self, index: usize) -> Option<String> {
-        accept_loss_in(Arc::new(self.disks[index].root.clone()), Path::new("")).unwrap()
-    }
+}
+
+/// All files of a disk except its state database.
+fn contents(disk: &Disk) -> Vec<(String, Vec<u8>)> {
+    let of = |files: &pintle_raftstore::files::MemoryFiles| -> Vec<_> {
+        files.list().unwrap().into_iter().map(|name| (name.clone(), files.bytes(&name))).collect()
+    };
+    [&disk.root, &disk.log, &disk.snapshots].map(of).concat()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_stops_when_it_has_a_write_whose_loss_the_others_have_accepted() {
+async fn a_damaged_member_changes_nothing_until_a_majority_gives_it_a_new_id() {
     let mut cluster = Cluster::start(3).await;
     let holder = cluster.leader().await;
     let (damaged, lagging) = ((holder + 1) % 3, (holder + 2) % 3);
-    cluster.node(lagging).linearize().await.unwrap();
-    cluster.kill(lagging).await;
-    cluster.node(holder).put(put("precious", PRECIOUS)).await.unwrap();
-    cluster.kill(damaged).await;
-
-    // This member has applied the write.
-    cluster.node(holder).store().flush().unwrap();
-    cluster.kill(holder).await;
-    cluster.damage(damaged);
-    cluster.restart(damaged).await.unwrap();
-    cluster.restart(lagging).await.unwrap();
-
-    let waits = |doubt: &String| doubt.contains("it waits for") && doubt.contains("pintle ctl accept-loss");
-    eventually!(cluster.node(damaged).doubt().filter(waits)).await;
-    assert_eq!(cluster.node(damaged).repairs(Part::Log), 1);
-    assert_eq!(cluster.accept_loss(lagging), None);
-    assert!(cluster.accept_loss(damaged).unwrap().contains("is damaged at byte"));
-
-    eventually!(cluster.node(lagging).put(put("later", "1")).await.is_ok()).await;
-    assert_eq!(count_keys(cluster.node(lagging), get("precious")).await, 0);
-
-    cluster.restart(holder).await.unwrap();
-    let why = failure(cluster.node(holder)).await;
-    assert!(why.contains("the other members have lost writes that this one has"), "{why}");
-    assert!(cluster.node(holder).is_excluded());
-    assert!(cluster.node(holder).range(&get("precious")).await.is_err());
-}
-
-/// When a member in doubt hears from the only voter that has a write.
-#[derive(Clone, Copy)]
-enum Contact {
-    BeforeAcceptance,
-    AfterAcceptance,
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_acceptance_does_not_cover_a_voter_that_has_just_responded() {
-    assert_failed_voter_is_awaited(Contact::BeforeAcceptance).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_acceptance_does_not_cover_a_voter_that_responds_later() {
-    assert_failed_voter_is_awaited(Contact::AfterAcceptance).await;
-}
-
-async fn assert_failed_voter_is_awaited(contact: Contact) {
-    let mut cluster = Cluster::start(3).await;
-    let holder = cluster.leader().await;
-    let damaged = (holder + 1) % 3;
-    let lagging = (holder + 2) % 3;
-    let [holder_id, damaged_id, lagging_id] =
-        [holder, damaged, lagging].map(|index| cluster.node(index).identity().member);
-    let says =
-        |cluster: &Cluster, words| cluster.node(damaged).doubt().is_some_and(|doubt| doubt.contains(words));
+    let old = cluster.node(damaged).identity().member;
     cluster.node(lagging).linearize().await.unwrap();
     cluster.kill(lagging).await;
     cluster.node(holder).put(put("precious", PRECIOUS)).await.unwrap();
     cluster.kill(damaged).await;
     cluster.kill(holder).await;
-
-    // Surveys will still reach the holder, but it can't pass its write on.
-    cluster.transport.cut(holder_id, damaged_id);
-    cluster.transport.cut(holder_id, lagging_id);
     cluster.damage(damaged);
+
+    let before = contents(&cluster.disks[damaged]);
     cluster.restart(lagging).await.unwrap();
-    cluster.restart(damaged).await.unwrap();
-    eventually!(says(&cluster, "accept-loss")).await;
-
-    // The member is stopped for the command, so that the command can't take effect too early.
-    if let Contact::AfterAcceptance = contact {
-        cluster.kill(damaged).await;
-        cluster.accept_loss(damaged).unwrap();
-        cluster.restart(holder).await.unwrap();
-        cluster.restart(damaged).await.unwrap();
-    } else {
-        cluster.restart(holder).await.unwrap();
+    let StartError::Waiting(advice) = cluster.restart(damaged).await.unwrap_err() else { panic!("it has not waited") };
+    for words in ["is damaged at byte", "waits for a majority", "pintle ctl accept-loss"] {
+        assert!(advice.contains(words), "{words} is missing in: {advice}");
     }
-    eventually!(says(&cluster, "it gets the committed entries")).await;
-    cluster.kill(damaged).await;
-    if let Contact::BeforeAcceptance = contact {
-        cluster.accept_loss(damaged).unwrap();
-    }
-    cluster.kill(holder).await;
-    cluster.restart(damaged).await.unwrap();
+    assert!(contents(&cluster.disks[damaged]) == before);
 
-    // An acceptance takes effect when a silent voter has had 25 seconds to start.
-    tokio::time::sleep(std::time::Duration::from_secs(28)).await;
-    eventually!(says(&cluster, "accept-loss")).await;
-
-    cluster.transport.heal();
     cluster.restart(holder).await.unwrap();
-    eventually!(cluster.node(damaged).linearize().await.is_ok()).await;
+    eventually!(cluster.restart(damaged).await).await;
+    eventually!(cluster.node(damaged).is_voter()).await;
+    assert_ne!(cluster.node(damaged).identity().member, old);
     assert_eq!(count_keys(cluster.node(damaged), get("precious")).await, 1);
+    assert_eq!(cluster.node(damaged).repairs(Part::Log), 1);
+
+    let names = cluster.disks[damaged].log.list().unwrap();
+    assert!(names.iter().any(|name| name.ends_with(".log.damaged")), "the damaged log is gone: {names:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_member_refuses_to_start_until_its_loss_is_accepted() {
-    let mut cluster = Cluster::start(1).await;
-    cluster.node(0).put(put("early", "1")).await.unwrap();
-    cluster.node(0).put(put("precious", PRECIOUS)).await.unwrap();
-    cluster.kill(0).await;
-    cluster.damage(0);
-    assert_eq!(cluster.accept_loss(0), None, "a loss can't be accepted in advance");
+async fn no_entry_reaches_the_state_database_or_a_snapshot_before_the_log_has_synced_it() {
+    let mut cluster = Cluster::start(3).await;
+    let slow = cluster.leader().await;
+    let (node, disk) = (cluster.node(slow).clone(), cluster.disks[slow].clone());
+    node.put(put("early", "1")).await.unwrap();
 
-    for _ in 0..2 {
-        let error = cluster.restart(0).await.unwrap_err();
-        assert!(error.is_permanent());
-        for words in ["log entr", "is damaged at byte", "snapshot restore", "pintle ctl accept-loss"] {
-            assert!(error.to_string().contains(words), "{words} is missing in: {error}");
-        }
-    }
+    // The followers commit the entry, and the leader applies it.
+    disk.log_writes.hangs.store(true, Ordering::Relaxed);
+    node.put(put("precious", PRECIOUS)).await.unwrap();
+    let store = Arc::clone(node.store());
+    let flushing = tokio::task::spawn_blocking(move || (store.flush(), store.snapshot()));
+    tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+    let after_power_cut = Disk { volume: disk.volume.after_crash(None), ..disk.after_power_loss(|| false) };
 
-    cluster.accept_loss(0).unwrap();
-    cluster.restart(0).await.unwrap();
-    assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
-    assert_eq!(count_keys(cluster.node(0), get("precious")).await, 0);
-
-    let names = cluster.disks[0].log.list().unwrap();
-    assert!(names.iter().any(|name| name.ends_with(".log.damaged")), "the damaged log is gone: {names:?}");
-
-    // The acceptance does not cover a second loss.
-    cluster.node(0).put(put("precious", PRECIOUS)).await.unwrap();
-    cluster.kill(0).await;
-    cluster.damage(0);
-    assert!(matches!(cluster.restart(0).await, Err(StartError::LostEntries { .. })));
+    disk.log_writes.hangs.store(false, Ordering::Relaxed);
+    let (flushed, snapshot) = flushing.await.unwrap();
+    assert!(flushed.is_ok() && snapshot.is_ok());
+    cluster.kill(slow).await;
+    cluster.disks[slow] = after_power_cut;
+    cluster.restart(slow).await.unwrap();
+    assert_eq!(cluster.node(slow).identity(), node.identity());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -266,7 +183,7 @@ async fn a_single_member_starts_without_one_incomplete_record_but_not_without_tw
             cluster.restart(0).await.unwrap();
             assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
         } else {
-            assert!(matches!(cluster.restart(0).await, Err(StartError::LostEntries { .. })));
+            assert!(matches!(cluster.restart(0).await, Err(StartError::Refused(FatalError::NotWhole(_)))));
         }
     }
 }
@@ -308,55 +225,29 @@ async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
         assert_eq!(cluster.node(index).repairs(Part::Log), 0, "an interrupted write is no damage");
     }
     for index in 0..3 {
-        eventually!(cluster.node(index).votes_freely()).await;
+        eventually!(cluster.node(index).is_in_raft()).await;
     }
     eventually!(cluster.node(0).put(put("later", "1")).await.is_ok()).await;
     assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_whose_log_is_deleted_keeps_the_entries_that_it_has_not_applied() {
-    let mut cluster = Cluster::start(3).await;
-    let leader = cluster.leader().await;
-    cluster.node(leader).put(put("early", "1")).await.unwrap();
-    cluster.isolate(leader);
-    cluster.node(leader).put(put("precious", PRECIOUS)).await.unwrap_err();
-
-    let (segment, _) = cluster.find_precious(leader);
-    cluster.disks[leader].log.delete(&segment);
-    failure(cluster.node(leader)).await;
-    cluster.kill(leader).await;
-
-    cluster.restart(leader).await.unwrap();
-    assert_eq!(cluster.node(leader).doubt(), None);
-    assert_ne!(cluster.find_precious(leader).0, segment);
-    assert_eq!(cluster.node(leader).repairs(Part::Log), 1);
-
-    cluster.transport.heal();
-    eventually!(cluster.node(leader).put(put("later", "1")).await.is_ok()).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_can_not_save_the_entries_of_its_deleted_log_waits_for_a_majority() {
-    let cluster = Cluster::start_with(3, false).await;
+async fn a_member_whose_log_is_deleted_stays_outside_raft_and_keeps_its_data() {
+    let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let node = cluster.node(leader);
-    node.put(put("early", "1")).await.unwrap();
-    cluster.isolate(leader);
-    let (readable, damaged) =
-        tokio::join!(node.put(put("readable", "1")), node.put(put("precious", PRECIOUS)));
-    assert!(readable.is_err() && damaged.is_err());
+    node.put(put("precious", PRECIOUS)).await.unwrap();
 
     let (segment, _) = cluster.find_precious(leader);
-    cluster.damage(leader);
     cluster.disks[leader].log.delete(&segment);
     tokio::select! {
-        error = failure(node) => panic!("the member has dropped its readable entries: {error}"),
-        _ = eventually!(node.recovery_status().filter(|status| status.contains("only copy"))) => {}
+        error = node.failure() => panic!("the member has ended: {error}"),
+        _ = eventually!(node.recovery_status().filter(|status| status.contains("save a backup now"))) => {}
     }
 
-    cluster.transport.heal();
-    failure(node).await;
+    assert!(!node.is_in_raft());
+    assert_eq!(node.store().range(&get("precious")).unwrap().kvs.len(), 1);
+    eventually!(cluster.node((leader + 1) % 3).put(put("later", "1")).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -375,6 +266,24 @@ async fn a_running_member_replaces_a_deleted_directory_of_snapshots() {
     node.stop().await;
 }
 
+/// The head of a snapshot, and then its content in parts.
+fn parts(file: &SnapshotFile) -> Vec<SnapshotPart> {
+    let log_id = |entry: EntryId| Some(LogId { term: entry.term, index: entry.index });
+    let (membership_at, membership) = file.membership.clone().unwrap();
+    let head = SnapshotHead {
+        last: log_id(file.entry_id),
+        membership_at: log_id(membership_at),
+        membership: Some(Membership::decode(membership).unwrap()),
+        bytes: file.size,
+    };
+
+    let content = (0..file.size).step_by(PART_BYTES).map(|offset| {
+        let data = file.read(offset, PART_BYTES).unwrap();
+        SnapshotPart { head: None, offset, crc32c: crc32c::crc32c(&data), data }
+    });
+    std::iter::once(SnapshotPart { head: Some(head), ..SnapshotPart::default() }).chain(content).collect()
+}
+
 /// A follower that is cut off, the vote of its leader, and the parts of a later snapshot of that leader.
 async fn follower_and_snapshot() -> (Cluster, Node, Vote, Vec<SnapshotPart>) {
     let cluster = Cluster::start(3).await;
@@ -391,7 +300,7 @@ async fn follower_and_snapshot() -> (Cluster, Node, Vote, Vec<SnapshotPart>) {
     }
     snapshot(leader).await;
 
-    let parts = leader.snapshot_for_peer(&FetchSnapshotRequest::default()).await.unwrap().collect().await;
+    let parts = parts(&leader.store().newest_snapshot().unwrap());
     let vote = Vote { term: leader.leadership().term, node: leader.identity().member, committed: true };
     (cluster, follower, vote, parts)
 }
@@ -448,5 +357,6 @@ async fn a_member_refuses_the_log_of_another_directory_with_the_same_ids() {
 
     let [mut mixed, other] = clusters;
     mixed.disks[0].log = other.disks[0].log.clone();
-    assert!(matches!(mixed.restart(0).await, Err(StartError::DataDir(DataDirError::ForeignPart(_)))));
+    let error = mixed.restart(0).await.unwrap_err().to_string();
+    assert!(error.contains("belong to different data directories"), "{error}");
 }

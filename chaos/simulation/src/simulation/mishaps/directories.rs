@@ -4,10 +4,8 @@ use crate::damage::records;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::disk::Volume;
 use pintle_raftstore::files::{Files, MemoryFiles};
-use pintle_raftstore::node::accept_loss_in;
+use pintle_raftstore::node::recovery::CONSENT_FILE;
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
 
 const INFALLIBLE: &str = "no write fails during a mishap";
 /// A file that tells the directories apart. Members ignore it.
@@ -87,10 +85,15 @@ pub(super) fn label(disk: &Disk, new: &str) -> Vec<u8> {
     disk.root.bytes(LABEL)
 }
 
-/// Runs `pintle ctl accept-loss`, unless the directory has no member yet.
-pub(super) fn accept_loss(disk: &Disk) {
-    if disk.member().is_some() {
-        accept_loss_in(Arc::new(disk.root.clone()), Path::new("")).expect(INFALLIBLE);
+/// Tells the member that its directory is lost.
+pub(super) fn consent(disk: &Disk) {
+    write(&disk.root, CONSENT_FILE, b"");
+}
+
+/// Changes a bit in the first record of the newest segment.
+pub(super) fn damage_log(disk: &Disk) {
+    if let Some(newest) = names(&disk.log).last() {
+        disk.log.flip(newest, 20);
     }
 }
 

@@ -140,13 +140,27 @@ impl Mishaps {
         })
     }
 
-    /// The operator moves away the files of a member that says that it was removed.
+    /// The operator does what the members say, if their directories can't return.
     fn follow_messages(&mut self) {
         for (address, message) in self.simulation().exits.clone() {
-            if message.contains("was removed from the cluster") {
+            if message.contains("was removed from the cluster") || message.contains("move all its files away") {
                 self.simulation().count("RemovedDirectories");
                 let disk = self.hidden.remove(&address).unwrap_or_default();
                 self.restart_with(address, disk);
+            } else if message.contains("If the data is lost, run `touch") {
+                self.simulation().count("Consents");
+                self.simulation().exits.remove(&address);
+                directories::consent(self.disk(address));
+            }
+        }
+
+        for address in self.simulation().running() {
+            let status = self.script.simulation.hosts[address].node().and_then(Node::recovery_status);
+            if status.is_some_and(|status| status.contains("stop this member instead"))
+                && self.simulation().leader().is_some()
+            {
+                self.simulation().count("FrozenMembers");
+                self.simulation().crash(address, false);
             }
         }
     }
@@ -207,7 +221,7 @@ impl Mishaps {
     fn check_directories(&mut self) -> Result<(), String> {
         let now = self.now().to_string();
         for host in &self.script.simulation.hosts {
-            let Some(node) = host.node().filter(|node| node.votes_freely()) else { continue };
+            let Some(node) = host.node().filter(|node| node.is_in_raft()) else { continue };
             let member = node.identity().member;
             // A member needs a moment to notice that its directory is gone.
             if MemberFile::open(&host.disk).ok().and_then(|file| file.identity()).as_ref()

@@ -79,11 +79,13 @@ impl Remains {
         files: FoundFiles,
     ) -> Result<Remains, StartError> {
         let member = member_file.contents();
-        let flaw = Flaw::of_names(&*data_dir, member_file)?.or(files.flaw(&member)?);
+        let of_files = files.flaw(&member)?;
+        let is_mixed = of_files == Some(Flaw::Mixed);
+        let flaw = Flaw::of_names(&*data_dir, member_file)?.or(of_files);
 
         let store = files.state.open()?;
         // The entries of another directory would mix two histories.
-        if raft::are_of_one_log(files.log.votes()).map_err(unreadable_log)? {
+        if !is_mixed {
             raft::replay_intact_entries(&files.log, &store).map_err(unreadable_log)?;
         }
 

@@ -5,7 +5,7 @@ use super::read_only::ReadOnlyFiles;
 use super::{BackupError, Progress, Stage};
 use crate::disk::{SledVolume, Volume, database_number};
 use crate::files::permissions::{self, file_options};
-use crate::files::{Files, is_media_error};
+use crate::files::{Expendable, Files, Room, RoomMade, is_media_error};
 use crate::node::local_data_dir::LocalDataDir;
 use crate::node::restore_guard::{self, PARTS};
 use crate::node::{DataDir, DataDirError, MEMBER_COPY, MEMBER_FILE, Part};
@@ -105,6 +105,10 @@ impl DataDir for StoppedDataDir {
 
     fn free(&self) -> io::Result<u64> {
         self.directory.free()
+    }
+
+    fn make_room(&self, _: Room, _: Expendable) -> io::Result<RoomMade> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
     }
 }
 

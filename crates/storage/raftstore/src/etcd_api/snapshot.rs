@@ -189,7 +189,7 @@ mod tests {
     use crate::disk::MemoryVolume;
     use crate::files::MemoryFiles;
     use crate::log::EntryId;
-    use crate::store::{EntryContent, MemoryLimits, OpenError, Options};
+    use crate::store::{EntryContent, MemoryLimits, Options};
     use pintle_wire::etcdserverpb::request_op::Request;
     use pintle_wire::etcdserverpb::{CompactionRequest, PutRequest, RequestOp, TxnRequest};
     use pintle_wire::pintle::command::Command;

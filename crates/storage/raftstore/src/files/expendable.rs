@@ -1,7 +1,7 @@
 //! The files that a member can do without, and the one place that deletes them to make room.
 //!
 //! ```text
-//! first  what was set aside: set-aside/, and `damaged` and `*.damaged` in log/, snapshots/ and state/
+//! first  what was set aside: `damaged` and `*.damaged` in log/, snapshots/ and state/
 //! then   history, oldest first, and only if that yields the wanted room
 //! ```
 //! The crate `archive` names the files of history so that what remains after each deletion is a valid history.
@@ -17,8 +17,6 @@ use std::time::SystemTime;
 
 /// Directory of the history, in the data directory.
 pub(crate) const HISTORY: &str = "history";
-/// Directory of the files that a member had before it rejoined, in the data directory.
-pub(crate) const SET_ASIDE: &str = "set-aside";
 /// Number of segments in one directory of the history of release 0.4.
 const LOOSE_BLOCK: u64 = 128;
 
@@ -106,7 +104,7 @@ impl ExpendableFiles {
     }
 
     fn set_aside(&self) -> io::Result<Vec<PathBuf>> {
-        let mut paths = self.entries(SET_ASIDE)?;
+        let mut paths = Vec::new();
         for part in ["log", "snapshots", "state"] {
             let is_damaged = |path: &PathBuf| {
                 path.ends_with("damaged") || path.extension().is_some_and(|end| end == "damaged")
@@ -221,8 +219,7 @@ mod tests {
 
     const FILE_BYTES: u64 = 64 << 10;
     const NEEDED: [&str; 4] = ["history/key", "log/1.log", "snapshots/1", "state/state-1/db"];
-    const SET_ASIDE: [&str; 5] = [
-        "set-aside/log/1.log",
+    const SET_ASIDE: [&str; 4] = [
         "log/1.log.damaged",
         "snapshots/damaged",
         "state/damaged/db",

@@ -5,11 +5,12 @@
 //! log          |-----------------------|      the log has the applied entry, or begins right after it
 //! ```
 
-use super::codec::{decode_entry, decode_log_id, decode_vote, encode_log_id};
+use super::codec::{decode_entry, decode_log_id, decode_membership, decode_vote, encode_log_id};
 use super::state_machine::{entry_id, log_id};
-use super::types::Vote;
+use super::types::{Membership, Vote};
 use crate::log::{Callback, EntryId, FoundLog, HardState, Log, LogError, LogReader, Purged};
 use bytes::Bytes;
+use openraft::EntryPayload;
 use std::io;
 
 /// Why a log does not continue a state.
@@ -44,6 +45,26 @@ pub(crate) fn find_gap(log: &FoundLog, applied: Option<EntryId>) -> io::Result<O
     let Some(applied) = applied else { return Ok(None) };
     let is_continued = index == dropped || has_entry(log.run(), applied)?;
     Ok((!is_continued).then_some(Gap::StateAhead(applied)))
+}
+
+/// Whether the log has other members in the entry from which a state has its membership. Young clusters have the same
+/// terms and indexes, so only this tells their states apart.
+///
+/// # Errors
+/// If the entry or the membership can't be read.
+pub(crate) fn has_other_members(log: &FoundLog, (set_at, membership): &(EntryId, Bytes)) -> io::Result<bool> {
+    let Some(entry) = log.run().read(set_at.index..set_at.index + 1, 0)?.pop() else { return Ok(false) };
+    let entry = decode_entry(entry.payload)?;
+    if entry_id(&entry.log_id) != *set_at {
+        return Ok(false);
+    }
+
+    // An earlier release drops the fields that it does not know.
+    let urls = |membership: &Membership| -> Vec<(u64, Vec<String>)> {
+        membership.nodes().map(|(id, member)| (*id, member.client_urls.clone())).collect()
+    };
+    let EntryPayload::Membership(logged) = entry.payload else { return Ok(true) };
+    Ok(urls(&logged) != urls(&decode_membership(membership.clone())?))
 }
 
 /// The last entry that the log expects the state to have; `None` if the log has all entries.
@@ -126,7 +147,6 @@ mod tests {
     use super::*;
     use crate::files::{Files, MemoryFiles};
     use crate::log::{self, Options};
-    use openraft::EntryPayload;
     use std::sync::Arc;
 
     /// Small segments, because opening a log reads all of the last one.

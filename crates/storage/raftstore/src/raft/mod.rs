@@ -33,7 +33,7 @@ mod term_nonces;
 mod types;
 
 pub(crate) use codec::{read_member, wire_member};
-pub(crate) use continuation::{Gap, begin_after_state, find_gap, latest_vote, logged_state, state_after};
+pub(crate) use continuation::{Gap, begin_after_state, find_gap, has_other_members, latest_vote, logged_state, state_after};
 pub use consensus::{
     Consensus, ConsensusError, DiskStall, Leadership, LogFault, MemberStatus, Progress, RaftTimeouts,
 };

@@ -92,6 +92,14 @@ impl FoundState {
         self.snapshot_ahead().map(|snapshot| snapshot.entry_id).or(self.applied_in_database())
     }
 
+    /// The membership of that state, with the entry that has set it.
+    pub(crate) fn membership(&self) -> Option<&(EntryId, Bytes)> {
+        match self.snapshot_ahead() {
+            Some(snapshot) => snapshot.membership.as_ref(),
+            None => self.database.as_ref().ok()?.as_ref()?.membership.as_ref(),
+        }
+    }
+
     /// The last entry of the newest usable database.
     pub(crate) fn applied_in_database(&self) -> Option<EntryId> {
         self.database.as_ref().ok()?.as_ref()?.applied

@@ -4,7 +4,7 @@ use super::members::Members;
 use crate::fixtures::{delete, get_all, options, put};
 use futures_util::StreamExt;
 use pintle_raftstore::backup::{
-    self, BackupError, CheckReport, ExpectedStart, FileCondition, RestoreOptions, Restored,
+    self, BackupError, CheckReport, FileCondition, RestoreOptions, Restored,
 };
 use pintle_raftstore::node::Node;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
@@ -350,16 +350,13 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
         assert!(damaged(&report, kind), "{kind}: {report:#?}");
         assert!(!report.is_good());
         assert!(contents(&path) == before, "nothing is changed");
-        assert!(matches!(report.expected_start, ExpectedStart::Starts(_)), "{kind}: {report:#?}");
-        if kind == "state" {
-            let ExpectedStart::Starts(how) = &report.expected_start else { panic!("{report:#?}") };
-            assert!(how.contains("built from snapshots/"), "{how}");
-        }
+        assert_eq!(report.summary.flaw, None, "{kind}");
+        assert_eq!(report.summary.keys, 22, "{kind}");
 
         fs::write(&file, good).unwrap();
     }
 
-    // The start must do what the check predicts.
+    // A whole directory starts.
     flip(&largest(&path.join("state")));
     members.restart(0).await;
     members.leader().await;
@@ -379,7 +376,7 @@ async fn a_member_does_not_start_with_an_incomplete_restore() {
     fs::remove_dir_all(member.join("snapshots")).unwrap();
     let report = check(&member, directory.path());
     assert!(
-        matches!(&report.expected_start, ExpectedStart::Fails(why) if why.contains("a restore are incomplete")),
+        report.summary.flaw.as_ref().is_some_and(|flaw| flaw.contains("a restore are incomplete")),
         "{report:?}"
     );
 

@@ -38,7 +38,7 @@ async fn a_member_that_lost_its_data_does_not_vote_even_if_it_starts_first() {
 
     // There is no leader while only the member that lags could become one.
     members.restart(behind).await;
-    members.await_advice(lost, "the data directory is empty").await;
+    members.await_advice(lost, "the data directory has no member ID").await;
     assert!(!members.node(behind).leadership().is_leader);
 
     members.stop(lost).await;
@@ -106,7 +106,7 @@ async fn two_members_without_data_do_not_initialize_a_cluster_while_the_third_ma
     members.restart(leader).await;
     // It knows them, and none of its data is erased.
     for index in [lost, empty] {
-        members.await_advice(index, "the data directory is empty").await;
+        members.await_advice(index, "the data directory has no member ID").await;
     }
     assert_eq!(count_keys(members.node(leader), RangeRequest { serializable: true, ..get("key") }).await, 1);
 }

@@ -1,13 +1,16 @@
 //! Members that come back without their data directory, or with an older copy of it.
 
 use super::members::{self, Members};
-use crate::copy_directory;
 use crate::fixtures::{TIMEOUT, count_keys, failure, get, options, put};
-use pintle_raftstore::node::{FatalError, Node, NodeError, Options, StartError};
+use crate::{contents_below, copy_directory};
+use pintle_raftstore::node::recovery::CONSENT_FILE;
+use pintle_raftstore::node::{DataDirError, FatalError, Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
 use pintle_testkit::eventually;
-use pintle_wire::pintle::peer::VoteRequest;
+use pintle_wire::pintle::peer::change_membership_request::Change;
+use pintle_wire::pintle::peer::{ChangeMembershipRequest, MemberPart, VoteRequest};
+use pintle_wire::pintle::raft::Member;
 use std::fs;
 use std::time::Duration;
 
@@ -45,7 +48,12 @@ async fn add_member(members: &Members, socket: &Listener, is_learner: bool) {
 async fn start_error(members: &Members, index: usize, change: impl FnOnce(&mut Options)) -> StartError {
     let mut options = options(&members.path(index), index, members.peer_urls());
     change(&mut options);
-    Node::start(options, &GrpcTransport::new(PeerTls::default()).unwrap()).await.unwrap_err()
+    let transport = GrpcTransport::new(PeerTls::default()).unwrap();
+    eventually!(match Node::start(options.clone(), &transport).await.unwrap_err() {
+        error @ StartError::DataDir(DataDirError::InUse(_)) => Err(error),
+        error => Ok(error),
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -134,7 +142,7 @@ async fn a_founder_of_an_earlier_release_starts_with_the_flags_of_its_grown_clus
 
     members.restart(0).await;
     eventually!(members.node(0).put(put("key", "new")).await.is_ok(), "both members accept a write").await;
-    assert!(!members.node(0).is_excluded());
+    assert!(members.node(0).is_in_raft());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -192,14 +200,19 @@ async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
 
     members.restart(follower).await;
     let old = members.id(follower);
-    members.await_advice(follower, "empty or outdated").await;
+    let outdated = tokio::time::timeout(TIMEOUT, members.node(follower).failure()).await.unwrap();
+    assert!(matches!(outdated, FatalError::Outdated { .. }) && outdated.is_repaired_by_restart(), "{outdated}");
 
     // It remembers that, and no longer counts for the quorum.
     members.stop(follower).await;
-    members.restart(follower).await;
-    members.await_advice(follower, "waits for a majority").await;
+    let before = contents_below(&path);
+    let error = start_error(&members, follower, |_| {}).await;
+    assert!(matches!(&error, StartError::Waiting(advice) if advice.contains("waits for a majority")), "{error}");
+    assert!(contents_below(&path) == before);
 
+    // Only an empty directory needs a word from the operator.
     members.restart((leader + 2) % 3).await;
+    members.restart_with(follower, is_not_told).await;
     members.await_rejoin(follower).await;
     assert_ne!(members.id(follower), old);
     assert_eq!(count_keys(members.node(follower), get("key")).await, 1);
@@ -213,25 +226,85 @@ async fn announced(count: usize) -> Members {
     members
 }
 
+fn is_not_told(options: &mut Options) {
+    options.replaces_lost_member = false;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_may_not_replace_itself_waits_for_the_operator() {
+async fn an_empty_directory_or_log_replaces_its_member_only_when_it_is_told_to_and_only_once() {
+    let mut members = announced(3).await;
+    let leader = members.leader().await;
+    let lost = (leader + 1) % 3;
+    let path = members.path(lost);
+    members.node(leader).put(put("key", "kept")).await.unwrap();
+
+    for emptied in [path.join("log"), path.clone(), path.join("log")] {
+        let old = members.id(lost);
+        members.stop(lost).await;
+        let volume = tempfile::tempdir_in(path.parent().unwrap()).unwrap();
+        fs::rename(&emptied, volume.path()).unwrap();
+
+        fs::create_dir_all(&path).unwrap();
+        fs::write(path.join("lock"), "").unwrap();
+        let before = contents_below(&path);
+        let error = start_error(&members, lost, is_not_told).await.to_string();
+        assert!(error.contains("mount it") && error.contains(CONSENT_FILE), "{error}");
+        assert!(contents_below(&path) == before);
+        let listed = members.node(leader).members(true).await.unwrap();
+        assert!(listed.iter().any(|member| member.id == old), "{listed:?}");
+
+        fs::write(path.join(CONSENT_FILE), "").unwrap();
+        members.restart_with(lost, is_not_told).await;
+        members.await_rejoin(lost).await;
+        members.announce_until_done(lost).await;
+        assert_ne!(members.id(lost), old);
+        assert_eq!(count_keys(members.node(lost), get("key")).await, 1);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_an_operator_has_removed_does_not_add_itself() {
     let mut members = announced(3).await;
     let leader = members.leader().await;
     let lost = (leader + 1) % 3;
     let old = members.id(lost);
     members.wipe(lost).await;
-    members.restart_with(lost, |options| options.replaces_lost_member = false).await;
-    members.await_advice(lost, &format!("pintle ctl member remove {old:x}")).await;
-
-    // A member that the operator has removed does not add itself, whatever its flags allow.
     members.node(leader).remove_member(old).await.unwrap();
-    members.stop(lost).await;
     members.restart(lost).await;
-    members.await_advice(lost, "the cluster has no member with the peer URLs").await;
+    members.await_advice(lost, "The cluster has no member with the peer URLs").await;
 
     let new = members.node(leader).add_member(vec![members.peer_urls()[lost].clone()], false).await.unwrap();
     members.await_rejoin(lost).await;
     assert_eq!(members.id(lost), new);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_one_directory_can_claim_an_id() {
+    let members = announced(3).await;
+    let leader = members.node(members.leader().await);
+    let peer_urls = vec![members::socket("http").await.url];
+    let id = eventually!(leader.add_member(peer_urls.clone(), true).await).await;
+
+    let is_accepted = async |claimant| {
+        let member = Member { id, peer_urls: peer_urls.clone(), understands: 4, claimant, ..Member::default() };
+        let request = ChangeMembershipRequest { change: Some(Change::Update(member)), updated: MemberPart::Attributes.into() };
+        leader.change_for_peer(request).await.unwrap().refused.is_empty()
+    };
+    assert_eq!([is_accepted(7).await, is_accepted(8).await, is_accepted(7).await], [true, false, true]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_has_restarted_itself_founds_no_cluster() {
+    let mut members = announced(1).await;
+    members.wipe(0).await;
+    let is_restarted = |options: &mut Options| options.is_restarted = true;
+
+    assert!(matches!(start_error(&members, 0, is_restarted).await, StartError::Waiting(_)));
+    assert!(!members.path(0).exists());
+
+    fs::create_dir(members.path(0)).unwrap();
+    assert!(matches!(start_error(&members, 0, is_restarted).await, StartError::Waiting(_)));
+    assert_eq!(crate::files_below(&members.path(0)), [members.path(0).join("lock")]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -241,10 +314,8 @@ async fn a_process_with_copied_flags_does_not_replace_a_running_member() {
     let follower = (leader + 1) % 3;
 
     let copied = options(&members.path(7), follower, members.peer_urls());
-    let second = Node::start(copied, &GrpcTransport::new(PeerTls::default()).unwrap()).await.unwrap();
-    eventually!(second.recovery_status().is_some_and(|status| status.contains("Peer URLs already exists")))
-        .await;
-    second.stop().await;
+    let error = Node::start(copied, &GrpcTransport::new(PeerTls::default()).unwrap()).await.unwrap_err();
+    assert!(error.to_string().contains("Peer URLs already exists"), "{error}");
 
     let listed = members.node(leader).members(true).await.unwrap();
     assert!(listed.iter().any(|member| member.id == members.id(follower)), "{listed:?}");

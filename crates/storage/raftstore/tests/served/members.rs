@@ -187,7 +187,7 @@ impl Members {
     pub(crate) async fn await_advice(&self, index: usize, words: &str) {
         let status = || self.node(index).recovery_status().unwrap_or_default();
         eventually!(if status().contains(words) { Ok(()) } else { Err(status()) }).await;
-        assert!(!self.node(index).votes_freely());
+        assert!(!self.node(index).is_in_raft());
     }
 
     /// Restarts a stopped member with a new peer URL.
@@ -289,9 +289,7 @@ impl Members {
             ..Default::default()
         };
         let clients = etcd_api::routes(node.clone(), options);
-        let responder = peers::Responder::default();
-        responder.pass_to(node.clone());
-        let members = responder.routes();
+        let members = peers::routes(node.clone());
         let served = [(client_socket, clients), (peer_socket, members)];
         for ((socket, routes), tls) in served.into_iter().zip(listener_tls) {
             let stop = closing.clone();
@@ -304,9 +302,10 @@ impl Members {
 }
 
 /// Blocking work of a stopped member, such as a hash for another member, keeps its data directory locked for a moment.
+/// A start that waits for other members is repeated, as the program does.
 async fn start_when_unlocked(options: Options, transport: &GrpcTransport) -> Node {
     eventually!(match Node::start(options.clone(), transport).await {
-        Err(error @ StartError::DataDir(DataDirError::InUse(_))) => Err(error),
+        Err(error @ (StartError::DataDir(DataDirError::InUse(_)) | StartError::Waiting(_))) => Err(error),
         started => Ok(started.unwrap()),
     })
     .await

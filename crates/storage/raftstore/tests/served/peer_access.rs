@@ -7,7 +7,7 @@ use pintle_raftstore::raft::{Member, Peer, PeerError, Rejection, Transport};
 use pintle_raftstore::serve::AllowedClients;
 use pintle_testkit::pki::Authority;
 use pintle_wire::pintle::peer::{
-    ChangeMembershipRequest, FetchSnapshotRequest, HashRequest, ProposeRequest, ReadIndexRequest,
+    ChangeMembershipRequest, HashRequest, ProposeRequest, ReadIndexRequest,
     VoteRequest, change_membership_request::Change,
 };
 use pintle_wire::pintle::raft::{LogId, Vote};
@@ -28,9 +28,6 @@ fn is_rejected_as_non_member<T>(result: Result<T, PeerError>) -> bool {
 
 async fn assert_rejected(peer: &dyn Peer, from: u64) {
     assert!(is_rejected_as_non_member(peer.propose(ProposeRequest { command: "anything".into() }).await));
-    assert!(is_rejected_as_non_member(
-        peer.fetch_snapshot(FetchSnapshotRequest { needed: 0, offset: 0 }).await
-    ));
     assert!(is_rejected_as_non_member(peer.read_index(ReadIndexRequest::default()).await));
     assert!(is_rejected_as_non_member(peer.hash(HashRequest { revision: 0 }).await));
     assert!(is_rejected_as_non_member(peer.read_history(Default::default()).await));

@@ -5,7 +5,7 @@ use super::members::Members;
 use crate::fixtures::{get, in_process_options, put};
 use crate::{copy_directory, files_below};
 use pintle_raftstore::backup::{self, BackupError, RestoreOptions};
-use pintle_raftstore::node::{DataDirError, Node, StartError, accept_newest_files};
+use pintle_raftstore::node::{DataDirError, Node, StartError};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use std::fs;
@@ -179,36 +179,32 @@ fn mount(part: &str, from: &Path, to: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_part_of_each_other_directory_is_refused() {
+async fn the_log_or_the_state_of_another_cluster_is_refused() {
     let machine = Machine::new().await;
-    let [founded, restored_before] = machine.used_directories().await;
-    let used = [founded, restored_before, machine.path("founded-again")];
-    for directory in &used {
-        write_with_snapshot(directory, "later").await;
+    let directories = [machine.path("one"), machine.path("other")];
+    for (port, directory) in (2379..).zip(&directories) {
+        // Both have the same IDs, terms and indexes.
+        let node = start(directory).await.unwrap();
+        eventually!(node.announce("0", vec![format!("http://localhost:{port}")]).await).await;
+        node.put(put("key", port.to_string())).await.unwrap();
+        node.stop().await;
     }
-    let never_started = machine.restore("never-started");
 
-    for own in used.iter().chain([&never_started]) {
-        for other in used.iter().filter(|other| *other != own) {
-            for part in ["log", "snapshots", "state"] {
-                let mixed = TempDir::new().unwrap();
-                copy_directory(own, mixed.path());
-                mount(part, other, mixed.path());
+    let [own, other] = &directories;
+    for part in ["log", "state"] {
+        let mixed = TempDir::new().unwrap();
+        copy_directory(own, mixed.path());
+        mount(part, other, mixed.path());
+        assert_refused(mixed.path(), "belong to different data directories").await;
 
-                let before = files_below(&mixed.path().join(part));
-                let error = start(mixed.path()).await.map(drop).unwrap_err().to_string();
-                assert!(error.contains("mount"), "{error}");
-                assert_eq!(files_below(&mixed.path().join(part)), before);
-
-                if part != "log" && *own != never_started {
-                    assert!(accept_newest_files(mixed.path()).is_err());
-                }
-
-                let report = backup::check(mixed.path(), machine.0.path(), &mut |_, _, _| {}).unwrap();
-                assert!(matches!(report.expected_start, backup::ExpectedStart::Fails(_)), "{report:?}");
-            }
-        }
+        let report = eventually!(backup::check(mixed.path(), machine.0.path(), &mut |_, _, _| {})).await;
+        assert!(report.summary.flaw.is_some(), "{report:?}");
     }
+}
+
+async fn accept_loss(directory: &Path) {
+    let scratch = TempDir::new().unwrap();
+    eventually!(backup::accept_loss(directory, scratch.path(), &mut |_| {}, &mut |_, _, _| {})).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -223,8 +219,8 @@ async fn a_copy_over_later_files_is_refused_and_a_copy_over_earlier_files_starts
     copy_directory(&directory, &later);
 
     copy_directory(&earlier, &directory);
-    assert_refused(&directory, "newer than").await;
-    eventually!(accept_newest_files(&directory)).await;
+    assert_refused(&directory, "a copy was put over").await;
+    accept_loss(&directory).await;
     assert_serves(&directory, "later").await;
 
     // This is the second run of an `rsync` that moves a member.
@@ -243,36 +239,6 @@ async fn a_restore_accepts_a_new_volume_for_each_part() {
     restore(&without_backup).unwrap_err();
     assert!(machine.path("member/log/lost+found").is_dir());
     assert_serves(&machine.restore("member"), "saved").await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_of_a_longer_history_is_refused_only_while_a_file_of_the_other_history_is_left() {
-    let machine = Machine::new().await;
-    let directory = machine.path("member");
-    let copy = machine.path("copy");
-    write_with_snapshot(&directory, "copied").await;
-    copy_directory(&directory, &copy);
-    for _ in 0..10 {
-        assert_serves(&copy, "copied").await;
-    }
-
-    let node = start(&directory).await.unwrap();
-    eventually!(node.put(put("key", "later")).await).await;
-    node.store().defragment().unwrap();
-    node.stop().await;
-    drop(node);
-
-    copy_directory(&copy, &directory);
-    assert_refused(&directory, "state-2 is newer than").await;
-
-    let unstamped = machine.path("unstamped");
-    copy_directory(&directory, &unstamped);
-    remove_stamps(&unstamped);
-    let error = start(&unstamped).await.map(drop).unwrap_err().to_string();
-    assert!(error.contains("state-2 does not fit"), "{error}");
-
-    fs::remove_dir_all(directory.join("state/state-2")).unwrap();
-    assert_serves(&directory, "copied").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -296,83 +262,35 @@ async fn a_member_accepts_each_state_database_that_it_has_had() {
     }
 }
 
-/// Leaves only what release 0.2.0 writes into `member.json`.
-fn downgrade_member_file(directory: &Path) {
-    let text = fs::read_to_string(directory.join("member.json")).unwrap();
-    let fields = ["format", "cluster", "member", "token", "alone"].map(|name| format!("  \"{name}\""));
-    let kept = text.lines().filter(|line| fields.iter().any(|field| line.starts_with(field)));
-    let kept: Vec<&str> = kept.map(|line| line.trim_end_matches(',')).collect();
-    fs::write(directory.join("member.json"), format!("{{{}}}", kept.join(","))).unwrap();
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_copy_of_an_earlier_release_is_refused_over_later_files_but_a_downgrade_is_not() {
-    let machine = Machine::new().await;
-    let directory = machine.path("member");
-    let copy = machine.path("copy");
-    write_with_snapshot(&directory, "earlier").await;
-    copy_directory(&directory, &copy);
-    downgrade_member_file(&copy);
-    fs::remove_file(copy.join("member.copy")).unwrap();
-
-    write_with_snapshot(&directory, "later").await;
-    downgrade_member_file(&directory);
-    assert_serves(&directory, "later").await;
-
-    copy_directory(&copy, &directory);
-    let error = start(&directory).await.map(drop).unwrap_err().to_string();
-    assert!(error.contains("snapshot does not fit"), "{error}");
-}
-
-/// Leaves the files as releases before 0.4.0 write them.
-fn remove_stamps(directory: &Path) {
-    for path in files_below(directory) {
-        if path.file_name().unwrap().to_str().unwrap().starts_with(".stamp-") {
-            fs::remove_file(path).unwrap();
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_over_later_files_of_an_earlier_release_is_refused_until_they_are_accepted() {
+async fn a_copy_over_any_later_file_is_refused_until_the_loss_is_accepted() {
     for later_file in ["snapshot", "state database", "snapshot and log segment"] {
-        for copy_release in ["0.2.0", "current"] {
-            let directory = TempDir::new().unwrap();
-            let copy = TempDir::new().unwrap();
-            write_with_snapshot(directory.path(), "earlier").await;
-            copy_directory(directory.path(), copy.path());
-            if copy_release == "0.2.0" {
-                downgrade_member_file(copy.path());
-                remove_stamps(copy.path());
-                fs::remove_file(copy.path().join("member.copy")).unwrap();
-                fs::remove_file(copy.path().join("log.end")).unwrap();
-            }
+        let directory = TempDir::new().unwrap();
+        let copy = TempDir::new().unwrap();
+        write_with_snapshot(directory.path(), "earlier").await;
+        copy_directory(directory.path(), copy.path());
 
-            let node = start(directory.path()).await.unwrap();
-            eventually!(node.put(put("key", "later")).await).await;
-            match later_file {
-                "snapshot" => node.snapshot_now().await.unwrap(),
-                "state database" => node.store().defragment().map(drop).unwrap(),
-                _ => node.purge_log().await.unwrap(),
-            }
-            node.stop().await;
-            drop(node);
-            remove_stamps(directory.path());
-
-            copy_directory(copy.path(), directory.path());
-            // The first attempt must not make the second one accept the file.
-            for _ in 0..2 {
-                let error = start(directory.path()).await.map(drop).expect_err(later_file).to_string();
-                assert!(error.contains("does not fit"), "{later_file}, {copy_release}: {error}");
-            }
-
-            eventually!(accept_newest_files(directory.path())).await;
-            assert_serves(directory.path(), "later").await;
+        let node = start(directory.path()).await.unwrap();
+        eventually!(node.put(put("key", "later")).await).await;
+        match later_file {
+            "snapshot" => node.snapshot_now().await.unwrap(),
+            "state database" => node.store().defragment().map(drop).unwrap(),
+            _ => node.purge_log().await.unwrap(),
         }
+        node.stop().await;
+        drop(node);
+
+        copy_directory(copy.path(), directory.path());
+        // The first attempt must not make the second one accept the file.
+        for _ in 0..2 {
+            assert_refused(directory.path(), "pintle ctl accept-loss").await;
+        }
+
+        accept_loss(directory.path()).await;
+        assert_serves(directory.path(), "later").await;
     }
 }
 
-/// An earlier release leaves such a snapshot if it is killed while it installs that snapshot.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority() {
     let mut members = Members::start(3).await;
@@ -389,24 +307,8 @@ async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority
     }
 
     members.restart(follower).await;
+    members.await_rejoin(follower).await;
     let read = eventually!(members.node(follower).range(&get("key")).await).await;
     assert_eq!(read.kvs[0].value, "latest");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_sole_member_without_any_data_does_not_call_that_its_last_writes() {
-    let directory = TempDir::new().unwrap();
-    write_with_snapshot(directory.path(), "lost").await;
-    for part in ["log", "snapshots", "state"] {
-        fs::remove_dir_all(directory.path().join(part)).unwrap();
-    }
-
-    for _ in 0..2 {
-        let error = start(directory.path()).await.map(drop).unwrap_err().to_string();
-        assert!(error.contains("none of the data") && !error.contains("accept-loss"), "{error}");
-    }
-
-    let scratch = TempDir::new().unwrap();
-    let report = eventually!(backup::check(directory.path(), scratch.path(), &mut |_, _, _| {})).await;
-    assert!(format!("{:?}", report.expected_start).contains("none of its data"), "{report:?}");
-}

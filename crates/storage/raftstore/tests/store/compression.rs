@@ -101,8 +101,8 @@ fn the_database_is_plain_until_the_format_is_recorded_and_a_defragmentation_conv
 struct Limited(MemoryVolume, u64);
 
 impl Volume for Limited {
-    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
-        self.0.open()
+    fn open(&self, skipped: usize) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+        self.0.open(skipped)
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {

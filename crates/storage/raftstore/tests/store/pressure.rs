@@ -77,8 +77,8 @@ struct Gated(MemoryVolume, watch::Sender<bool>);
 struct GatedDisk(Arc<dyn Disk>, watch::Receiver<bool>);
 
 impl Volume for Gated {
-    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
-        self.0.open()
+    fn open(&self, skipped: usize) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+        self.0.open(skipped)
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {

@@ -16,8 +16,6 @@ fn the_log_restores_the_state_after_power_loss() {
         for life in 0..5 {
             let context = format!("seed {seed}, life {life}");
             let store = world.open().unwrap_or_else(|error| panic!("{context}: {error}"));
-            let applied = store.applied().map(|applied| applied.index);
-            assert!(applied >= world.needed, "{context}: {applied:?}");
             world.check(&store, &context);
 
             for _ in 0..rng.below(4) {
@@ -125,23 +123,3 @@ fn an_interrupted_removal_brings_no_deleted_key_back() {
     }
 }
 
-#[test]
-fn a_state_behind_the_beginning_of_the_log_needs_a_snapshot() {
-    let mut rng = Rng::new(5);
-    let mut world = World::new();
-    world.grow(&mut rng, 50);
-
-    world.needed = Some(20);
-    let error = world.open().unwrap_err();
-    assert!(error.to_string().contains("needs a snapshot"), "{error}");
-
-    world.needed = None;
-    let store = world.open().unwrap();
-    world.catch_up(&store, &mut rng).unwrap();
-    drop(store);
-
-    world.needed = Some(49);
-    world.check(&world.open().unwrap(), "the needed entry exists");
-    world.needed = Some(50);
-    assert!(world.open().is_err());
-}

@@ -7,6 +7,7 @@ use pintle_raftstore::key_index::Span;
 use pintle_raftstore::snapshots::{IncomingSnapshot, SnapshotError, SnapshotFile};
 use pintle_raftstore::store::Store;
 use pintle_raftstore::watch::{WatchError, WatchOptions};
+use pintle_raftstore::store::FoundState;
 use pintle_testkit::random::Rng;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -54,12 +55,13 @@ fn a_store_without_its_database_starts_from_the_newest_intact_snapshot() {
         world.check(&store, "from the older one");
     }
 
-    // If all snapshots are damaged, the start fails and names them.
+    // If all snapshots are damaged, no state is found, and they are named.
     world.files.flip(&newest.name, 100);
     world.files.flip(&older.name, 100);
     let world = World { volume: MemoryVolume::new(), ..world };
-    let error = world.open().unwrap_err();
-    assert!(error.to_string().contains("needs a snapshot"), "{error}");
+    let found = FoundState::read(world.options()).unwrap();
+    assert_eq!(found.applied(), None);
+    assert!(found.damage()[0].contains(&newest.name) && found.damage()[1].contains(&older.name));
 }
 
 #[test]

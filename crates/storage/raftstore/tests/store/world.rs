@@ -32,6 +32,7 @@ pub(crate) struct World {
     pub(crate) log: Vec<(EntryId, EntryContent)>,
     /// The model after each entry.
     pub(crate) models: Vec<Model>,
+    /// The last entry that was purged from the log.
     pub(crate) needed: Option<u64>,
     pub(crate) memory_limits: MemoryLimits,
 }
@@ -58,7 +59,10 @@ impl World {
     }
 
     pub(crate) fn open(&self) -> Result<Store, OpenError> {
-        Store::open(self.options(), |_| Ok(self.needed))
+        let store = Store::open(self.options())?;
+        let applied = store.applied().map(|applied| applied.index);
+        assert!(applied >= self.needed, "the state ends at {applied:?}, before the log begins");
+        Ok(store)
     }
 
     pub(crate) fn model(&self) -> Model {
@@ -154,7 +158,7 @@ impl World {
 
 /// Opens a store whose log has all entries.
 pub(crate) fn open_store(options: Options) -> Store {
-    Store::open(options, |_| Ok::<_, OpenError>(None)).unwrap()
+    Store::open(options).unwrap()
 }
 
 /// Returns all keys at a revision. 0 is the current one.

@@ -28,8 +28,8 @@ pub(crate) enum Flaw {
     NoIdentity(String),
     #[error("its log/ is empty or missing")]
     NoLog,
-    #[error("its log/ belongs to another data directory")]
-    ForeignLog,
+    #[error("its log/ and its other files belong to different data directories")]
+    Mixed,
     #[error("{gap}{}", in_parentheses(damage))]
     Gap { gap: Gap, damage: Vec<String> },
     #[error("its member has lost data, and has begun to rejoin with a new ID")]
@@ -42,7 +42,7 @@ impl Flaw {
             Flaw::Empty => Directory::Empty,
             Flaw::NoLog => Directory::NoLog,
             Flaw::Gap { .. } | Flaw::Rejoining => Directory::Damaged,
-            Flaw::NoIdentity(_) | Flaw::ForeignLog => Directory::Mixed,
+            Flaw::NoIdentity(_) | Flaw::Mixed => Directory::Mixed,
         }
     }
 
@@ -71,7 +71,7 @@ impl Flaw {
             return Ok(Some(Flaw::NoLog));
         }
         if !raft::are_of_one_log(log.votes())? {
-            return Ok(Some(Flaw::ForeignLog));
+            return Ok(Some(Flaw::Mixed));
         }
 
         Ok(match raft::find_gap(log, applied)? {
@@ -106,6 +106,12 @@ impl FoundFiles {
 
     /// Why these files are not whole; `None` if they are.
     pub(crate) fn flaw(&self, member: &MemberJson) -> Result<Option<Flaw>, StartError> {
+        if let Some(membership) = self.state.membership()
+            && raft::has_other_members(&self.log, membership).map_err(unreadable_log)?
+        {
+            return Ok(Some(Flaw::Mixed));
+        }
+
         let mut flaw = Flaw::of_log(&self.log, self.state.applied(), member).map_err(unreadable_log)?;
         if let Some(Flaw::Gap { damage, .. }) = &mut flaw {
             damage.extend(self.state.damage());

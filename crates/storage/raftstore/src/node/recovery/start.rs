@@ -128,6 +128,9 @@ impl Recovery {
                     return Ok(self.adopt(key, &survey)?);
                 }
                 (next, action @ (Action::Claim(_) | Action::Replace(_))) => {
+                    if next == State::Rejoining && self.state() != next {
+                        tracing::warn!("{}; this member rejoins with a new ID", self.describe(flaw));
+                    }
                     self.enter_durably(next)?;
                     if let Err(error) = self.request_id(action, &survey).await {
                         advice = error;

@@ -7,7 +7,7 @@ use crate::files::MemoryFiles;
 use crate::log::{self, Log};
 use crate::peers::InProcessTransport;
 use crate::raft::{DiskQuota, Transport};
-use crate::store::{MemoryLimits, OpenError, Options, Store};
+use crate::store::{MemoryLimits, Options, Store};
 use futures_util::{StreamExt, stream};
 use pintle_wire::pintle::peer::AppendRequest;
 use pintle_wire::pintle::peer::append_response::Outcome;
@@ -31,7 +31,7 @@ async fn follower(voters: &[u64]) -> Consensus {
         memory_limits: MemoryLimits::default(),
         compression: Compression::default(),
     };
-    let store = Arc::new(Store::open(options, |_| Ok::<_, OpenError>(None)).unwrap());
+    let store = Arc::new(Store::open(options).unwrap());
     let log = Log::open(Arc::new(MemoryFiles::new()), log::Options::default()).unwrap();
     let peers = InProcessTransport::default().peers(1, OWN);
     let consensus = Consensus::start(OWN, RaftTimeouts::default(), log, store, peers, DiskQuota::default());
