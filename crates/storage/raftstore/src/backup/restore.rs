@@ -8,6 +8,7 @@
 use super::backup_file::{BackupFile, damaged};
 use super::{AuthSummary, BackupError, Progress, Stage};
 use crate::compression;
+use crate::files::permissions;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
 use crate::node::etcd_guard::GUARD_DIRECTORY;
@@ -385,6 +386,8 @@ impl NewDataDir {
     fn finish(mut self, cluster: u64) -> Result<(), BackupError> {
         let marked = restore_guard::mark_restored(&self.path, cluster);
         marked.map_err(|source| BackupError::Io { path: self.path.clone(), source })?;
+        let handed = permissions::hand_to_owner(&self.path);
+        handed.map_err(|source| BackupError::Io { path: self.path.clone(), source })?;
         self.finished = true;
         Ok(())
     }

@@ -1,12 +1,16 @@
 //! Permissions of a member's files: only the owner can read them, because they contain Secrets.
 
-use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, fchmod, fstat, openat, statat};
+use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, Stat, fchmod, fchown, fstat, openat, statat};
+use rustix::process::{Gid, Uid, geteuid};
 use std::ffi::CStr;
 use std::fs::{DirBuilder, OpenOptions};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
+
+/// The directories in a data directory that can be on volumes of their own.
+const PARTS: [&CStr; 3] = [c"log", c"snapshots", c"state"];
 
 const DIRECTORY: Mode = Mode::RWXU;
 const FILE: Mode = Mode::RUSR.union(Mode::WUSR);
@@ -65,6 +69,59 @@ fn restrict_directory(directory: OwnedFd) -> rustix::io::Result<()> {
         }
     }
     outcome
+}
+
+/// Gives all that root has created in a data directory to the owner of that directory, as whom the member runs. Every
+/// offline tool calls it after it has written there. It does nothing for other users, who can't give files away.
+///
+/// # Errors
+/// The first I/O error.
+pub(crate) fn hand_to_owner(directory: &Path) -> io::Result<()> {
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let directory = openat(rustix::fs::CWD, directory, flags, Mode::empty())?;
+    let owner = fstat(&directory)?;
+    if !geteuid().is_root() || owner.st_uid == Uid::ROOT.as_raw() {
+        return Ok(());
+    }
+
+    hand_entries(&directory, &owner)?;
+    // A part may be a link to another volume. The owner can point a link anywhere, so it must lead to its own directory.
+    for part in PARTS {
+        match openat(&directory, part, flags, Mode::empty()) {
+            Ok(part) if fstat(&part)?.st_uid == owner.st_uid => hand_entries(&part, &owner)?,
+            Ok(_) | Err(rustix::io::Errno::NOENT) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+/// Changes the owner of root's files and directories below `directory`. Links are not followed.
+fn hand_entries(directory: &OwnedFd, owner: &Stat) -> rustix::io::Result<()> {
+    for entry in Dir::read_from(directory)? {
+        let entry = entry?;
+        let name = entry.file_name();
+        if [c".", c"..", c"lost+found"].contains(&name) {
+            continue;
+        }
+
+        let file_type = FileType::from_raw_mode(statat(directory, name, AtFlags::SYMLINK_NOFOLLOW)?.st_mode);
+        if !matches!(file_type, FileType::Directory | FileType::RegularFile) {
+            continue;
+        }
+
+        let opened = open_entry(directory.as_fd(), name, OFlags::NONBLOCK)?;
+        let found = fstat(&opened)?;
+        let is_directory = FileType::from_raw_mode(found.st_mode) == FileType::Directory;
+        if is_directory {
+            hand_entries(&opened, owner)?;
+        }
+        // A file with several names may be any file of the system.
+        if found.st_uid == Uid::ROOT.as_raw() && (is_directory || found.st_nlink == 1) {
+            fchown(&opened, Some(Uid::from_raw(owner.st_uid)), Some(Gid::from_raw(owner.st_gid)))?;
+        }
+    }
+    Ok(())
 }
 
 fn open_entry(parent: BorrowedFd<'_>, name: &CStr, kind: OFlags) -> rustix::io::Result<OwnedFd> {
