@@ -25,17 +25,22 @@ pub(crate) async fn start_members(plan: &Plan, directory: &Directory) -> Vec<Pro
     members
 }
 
+/// Restores a backup into `data`, for the member of `plan` at `index`.
+pub(crate) async fn restore_member(backup: &Path, plan: &Plan, index: usize, data: &Path) {
+    let restore = ["snapshot", "restore", backup.to_str().unwrap(), "--data-dir", data.to_str().unwrap()];
+    let member = ["--name", &Plan::name(index), "--initial-advertise-peer-urls", &plan.peers[index]];
+    let cluster = ["--initial-cluster", &plan.initial_cluster(), "--initial-cluster-token", plan.token()];
+
+    let output = ctl(&[&restore[..], &member, &cluster].concat()).await.assert_success();
+    assert!(output.contains("pintle storage --name"), "the output names the start command");
+}
+
 /// Restores a backup for each member of `plan`, and starts all members.
 pub(crate) async fn restore_members(backup: &Path, plan: &Plan, directory: &Directory) -> Vec<Process> {
     let mut members = Vec::new();
-    for (index, peer) in plan.peers.iter().enumerate() {
+    for index in 0..plan.peers.len() {
         let data = directory.path().join(format!("restored-{index}"));
-        let restore = ["snapshot", "restore", backup.to_str().unwrap(), "--data-dir", data.to_str().unwrap()];
-        let member = ["--name", &Plan::name(index), "--initial-advertise-peer-urls", peer];
-        let cluster = ["--initial-cluster", &plan.initial_cluster(), "--initial-cluster-token", plan.token()];
-
-        let output = ctl(&[&restore[..], &member, &cluster].concat()).await.assert_success();
-        assert!(output.contains("pintle storage --name"), "the output names the start command");
+        restore_member(backup, plan, index, &data).await;
         members.push(plan.start(index, &data));
     }
 

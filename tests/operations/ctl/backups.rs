@@ -13,7 +13,7 @@ use std::os::unix::fs::{FileTypeExt, symlink};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Default increase of the revision by a restore.
+/// Least increase of the revision by the first restore.
 const BUMP: u64 = 1_000_000_000;
 
 const OLD: &str = "backup-20000101T000000Z-1.db";
@@ -75,8 +75,8 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
         );
     }
 
-    let bumped = revision + BUMP;
-    assert_eq!(storage.revision().await.unwrap().get(), bumped);
+    let bumped = storage.revision().await.unwrap().get();
+    assert!(bumped >= revision + BUMP, "{bumped}");
     for old in [1, revision, revision + 1, bumped - 1] {
         let mut request = RangeRequest::new(KeyRange::all());
         request.revision = Some(Revision::new(old));

@@ -8,4 +8,5 @@ mod incomplete;
 mod keys;
 mod members;
 mod purge;
+mod restores;
 mod tenants;

@@ -6,7 +6,7 @@ use crate::network::Address;
 use crate::simulation::{HOSTS, Simulation};
 use bytes::Bytes;
 use pintle_fakedisk::Disk;
-use pintle_raftstore::backup::{Remains, RestoreOptions, Restored, restore_at};
+use pintle_raftstore::backup::{Bump, Remains, RestoreOptions, Restored, restore_at};
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -91,8 +91,8 @@ impl Simulation {
             name: address.to_string(),
             members: Flags::initial((0..size).collect()).peer_urls(),
             token: None,
-            bump,
-            mark_compacted: bump > 0,
+            bump: Bump::By(bump),
+            undone_revisions: 0,
             discard_auth: false,
             id_from_content: false,
         };

@@ -1,14 +1,15 @@
 //! What must hold across a restore, for objects that are created once and never changed.
 //!
 //! ```text
-//! revisions:  kept | backup | lost ... | backup + BUMP | written after the restore
+//! revisions:  kept | backup | lost ... | at least backup + BUMP | written after the restore
 //! ```
 
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
-/// Default of `pintle ctl snapshot restore --bump-revision`.
-const BUMP: u64 = 1_000_000_000;
+/// Least increase by a restore. The new revision is the time in microseconds, and more than a second passes between the
+/// start of a cluster and its replacement. A run writes far less.
+const BUMP: u64 = 1_000_000;
 
 /// The resourceVersion of each object, by its name.
 pub(super) type Versions = BTreeMap<String, u64>;

@@ -120,6 +120,7 @@ impl Storage for Embedded {
                 return Err(Error::EmptyKey);
             }
 
+            self.node.require_first_revision().await.map_err(storage_error)?;
             // Changes acknowledged by any member after this request must be delivered.
             if request.from.is_none() {
                 self.node.linearize().await.map_err(storage_error)?;

@@ -10,18 +10,12 @@
 {{- $name := include "pintle.fullname" . }}
 {{- $values := merge (pick .Values.storage "resources") (include "pintle.storage.jobValues" $cluster | fromYaml) }}
 {{- $pod := dict "root" . "component" "restore" "values" $values }}
-{{- /* More than the sum of all earlier increases, so that revisions never decrease, whichever backup is restored. */}}
-{{- $increase := 1000000000 }}
-{{- range until (sub $restore.count 1 | int) }}
-{{- $increase = mul $increase 2 }}
-{{- end }}
 {{- range $ordinal, $job := include "pintle.restore.jobs" . | fromYamlArray }}
 {{- $member := printf "%s-storage-%d" $name $ordinal }}
 {{- $flags := dict
   "name" $member
   "initial-advertise-peer-urls" (printf "https://%s.%s:2380" $member (include "pintle.storage.host" $cluster))
   "initial-cluster" (include "pintle.storage.members" $cluster)
-  "bump-revision" $increase
 }}
 ---
 apiVersion: batch/v1

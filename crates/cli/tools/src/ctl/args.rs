@@ -12,12 +12,12 @@ use super::tenant::TenantCommand;
 use crate::api_client::KubeconfigArgs;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
+use pintle_command::failure::{Failure, failed};
 use pintle_command::go_syntax::duration;
+use pintle_raftstore::backup::Bump;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Default of --bump-revision: more revisions than any cluster writes between two backups.
-const BUMP: u64 = 1_000_000_000;
 const DIAL_TIMEOUT: &str = "2s";
 const COMMAND_TIMEOUT: &str = "5s";
 
@@ -392,12 +392,12 @@ pub(super) struct SnapshotRestoreArgs {
     /// Initial cluster token; derived from the backup if not set
     #[arg(long, value_name = "TOKEN")]
     pub(super) initial_cluster_token: Option<String>,
-    /// Number by which the latest revision is increased, so that it exceeds all revisions that clients have seen
-    #[arg(long, value_name = "COUNT", default_value_t = BUMP)]
-    pub(super) bump_revision: u64,
+    /// Number by which the latest revision is increased; if not set, the new cluster continues from its clock, above all revisions that clients have seen
+    #[arg(long, value_name = "COUNT")]
+    bump_revision: Option<u64>,
     /// Mark all revisions up to the new one as compacted; must be false with --bump-revision=0
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = clap::ArgAction::Set)]
-    pub(super) mark_compacted: bool,
+    mark_compacted: bool,
     /// Restore without users, roles and tenants, so that every client may read and write all keys
     #[arg(long)]
     pub(super) discard_auth: bool,
@@ -408,6 +408,17 @@ pub(super) struct SnapshotRestoreArgs {
 impl SnapshotRestoreArgs {
     pub(super) fn data_dir(&self) -> PathBuf {
         self.data_dir.clone().unwrap_or_else(|| format!("{}.etcd", self.name).into())
+    }
+
+    pub(super) fn bump(&self) -> Result<Bump, Failure> {
+        let bump = self.bump_revision.map_or(Bump::ToClock, Bump::By);
+        // Otherwise clients would read the skipped revisions as if nothing had changed in them.
+        if self.mark_compacted == (bump == Bump::By(0)) {
+            return Err(failed(
+                "--bump-revision and --mark-compacted must be used together, with a bump above 0",
+            ));
+        }
+        Ok(bump)
     }
 }
 

@@ -281,8 +281,8 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         name: args.name.clone(),
         members,
         token: args.initial_cluster_token.clone(),
-        bump: args.bump_revision,
-        mark_compacted: args.mark_compacted,
+        bump: args.bump()?,
+        undone_revisions: 0,
         discard_auth: args.discard_auth,
         // All moments of an archive get the same new revision.
         id_from_content: args.archive.from.is_some(),
@@ -346,7 +346,11 @@ fn print_instructions(args: &SnapshotRestoreArgs, restored: &Restored) {
         identity.member,
         identity.cluster
     );
-    if revision == compacted {
+    if revision < compacted {
+        outln!(
+            "Revision {backed_up} is increased at the first start; clients have to list all objects again"
+        );
+    } else if revision > backed_up {
         outln!("Revision {revision}, increased from {backed_up}; clients have to list all objects again");
     } else {
         outln!("Revision {revision}, not increased: restart clients that have seen later revisions");

@@ -9,7 +9,7 @@
 
 use super::remains::{Remains, Summary};
 use super::stopped_dir::{self, StoppedDataDir};
-use super::{BackupError, Progress, RestoreOptions, Restored, restore_at, status};
+use super::{BackupError, Bump, Progress, RestoreOptions, Restored, restore_at, status};
 use crate::files::permissions;
 use crate::log::WITNESS_FILE;
 use crate::node::etcd_guard::GUARD_DIRECTORY;
@@ -22,8 +22,6 @@ use std::sync::Arc;
 
 const BACKUP: &str = "accept-loss.db";
 const KEPT: &str = "before-accept-loss-";
-/// As many revisions as a restore skips by default.
-const BUMP: u64 = 1_000_000_000;
 
 /// What [`accept_loss`] has done.
 #[derive(Clone, Debug)]
@@ -65,8 +63,8 @@ pub fn accept_loss(
         name: members.values().map(|member| member.name.clone()).next().unwrap_or_default(),
         members: members.into_values().map(|member| (member.name, member.peer_urls)).collect(),
         token: None,
-        bump: BUMP,
-        mark_compacted: true,
+        bump: Bump::default(),
+        undone_revisions: 0,
         discard_auth: false,
         id_from_content: false,
     };
@@ -74,6 +72,7 @@ pub fn accept_loss(
     let kept = move_aside(path).map_err(failed)?;
     let restored = restore_at(&*directory, &options, progress)?;
     restore_guard::mark_restored(path, restored.identity.cluster).map_err(failed)?;
+    permissions::hand_to_owner(path).map_err(failed)?;
     fs::remove_file(&backup).map_err(failed)?;
     Ok(Accepted { restored, kept })
 }

@@ -37,7 +37,7 @@ pub use check::{CheckReport, CheckedFile, FileCondition, check};
 use pintle_wire::pintle::tenants::AuthState;
 pub use remains::{Remains, Summary};
 use restore::select_records;
-pub use restore::{RestoreOptions, Restored, restore, restore_at};
+pub use restore::{Bump, RestoreOptions, Restored, restore, restore_at};
 use std::fs::File;
 use std::io;
 use std::io::{BufWriter, Read, Seek, SeekFrom, Write};
@@ -175,9 +175,6 @@ pub enum BackupError {
         /// Member ID.
         id: u64,
     },
-    /// Existing revisions would be reused with other content.
-    #[error("--bump-revision and --mark-compacted must be used together, with a bump above 0")]
-    BumpWithoutMark,
     /// The new revision would be out of range.
     #[error("can't increase revision {revision} by {bump}; use a smaller --bump-revision")]
     RevisionTooHigh {

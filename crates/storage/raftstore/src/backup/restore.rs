@@ -16,7 +16,7 @@ use crate::node::local_data_dir::LocalDataDir;
 use crate::node::member_file::{MEMBER_COPY, MEMBER_FILE, MEMBER_UNFINISHED, MemberFile};
 use crate::node::recovery::{CONSENT_FILE, State};
 use crate::node::restore_guard::{self, PARTS, UNFINISHED};
-use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
+use crate::node::{DataDir, Identity, first_revision, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
 use crate::records::StateMetadata;
 use crate::snapshots::{self, SnapshotError, SnapshotHeader};
@@ -42,10 +42,10 @@ pub struct RestoreOptions {
     pub members: BTreeMap<String, Vec<String>>,
     /// Cluster token. By default it is derived from the backup's hash.
     pub token: Option<String>,
-    /// Number by which the revision is increased.
-    pub bump: u64,
-    /// Whether everything below the new revision is compacted. Requires `bump`.
-    pub mark_compacted: bool,
+    /// How the revision is increased.
+    pub bump: Bump,
+    /// Number of revisions after the backup that clients are known to have seen. A bump begins above them.
+    pub undone_revisions: u64,
     /// Whether the users, roles and tenants are left out, so that every client may do everything.
     pub discard_auth: bool,
     /// Whether the cluster ID depends on the content of the backup. Needed if different backups get the same new
@@ -53,14 +53,30 @@ pub struct RestoreOptions {
     pub id_from_content: bool,
 }
 
+/// How a restore increases the revision.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Bump {
+    /// To the time at which the new cluster gets its first leader, so that no revision is ever used again.
+    #[default]
+    ToClock,
+    /// By this number. With 0, revisions are used again, and the history is kept.
+    By(u64),
+}
+
+impl Bump {
+    fn keeps_history(self) -> bool {
+        self == Bump::By(0)
+    }
+}
+
 /// Summary of a restored member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     /// Identity of the member.
     pub identity: Identity,
-    /// First revision of the new cluster.
+    /// First revision of the new cluster. With [`Bump::ToClock`], the first leader chooses a higher one.
     pub revision: u64,
-    /// Compact revision.
+    /// Compact revision. With [`Bump::ToClock`] it is above `revision`.
     pub compacted: u64,
     /// Revision of the last write in the backup.
     pub backed_up: u64,
@@ -112,12 +128,8 @@ struct NewMember {
 impl NewMember {
     /// Checks the options and the backup.
     fn read(options: &RestoreOptions, progress: Progress<'_>) -> Result<NewMember, BackupError> {
-        if (options.bump > 0) != options.mark_compacted {
-            return Err(BackupError::BumpWithoutMark);
-        }
-
         let content = BackupFile::open(&options.backup, progress)?;
-        let (mut header, kept) = select_records(&content, options.mark_compacted, progress)?;
+        let (mut header, kept) = select_records(&content, !options.bump.keeps_history(), progress)?;
 
         let auth = AuthSummary::from(header.metadata.rights.state());
         let is_discarded = options.discard_auth && header.metadata.has_rights();
@@ -231,14 +243,24 @@ fn metadata(
     options: &RestoreOptions,
     raft_state: &InitialRaftState,
 ) -> Result<StateMetadata, BackupError> {
-    let too_high = BackupError::RevisionTooHigh { revision: old.revision, bump: options.bump };
-    let revision = old.revision.checked_add(options.bump).filter(|revision| *revision < REVISION_MAX);
-    let revision = revision.ok_or(too_high)?;
+    let seen = old.revision.saturating_add(options.undone_revisions);
+    let (revision, compacted) = match options.bump {
+        Bump::By(0) => (old.revision, old.compacted),
+        Bump::By(bump) => (seen.saturating_add(bump), seen.saturating_add(bump)),
+        Bump::ToClock => {
+            // This is the mark of a state that awaits its first revision.
+            let revision = first_revision::lower_bound(seen);
+            (revision, revision.saturating_add(1))
+        }
+    };
+    if revision >= REVISION_MAX {
+        return Err(BackupError::RevisionTooHigh { revision: old.revision, bump: revision - old.revision });
+    }
 
     Ok(StateMetadata {
         applied: Some(raft_state.entry_id),
         revision,
-        compacted: if options.mark_compacted { revision } else { old.compacted },
+        compacted,
         cluster_version: old.cluster_version,
         membership: Some((raft_state.entry_id, raft_state.membership.clone())),
         rights: old.rights.clone(),

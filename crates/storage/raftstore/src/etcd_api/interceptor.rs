@@ -96,6 +96,9 @@ impl Service {
         if needs == Needs::CurrentRoot && !self.node.leadership().is_leader {
             Box::pin(self.node.linearize()).await?;
         }
+        if needs == Needs::Permissions {
+            self.node.require_first_revision().await?;
+        }
 
         let user = match &credentials.token {
             Some(token) if self.node.rights().is_enabled() => {
@@ -136,7 +139,7 @@ impl Service {
 
     /// etcd's Go client gives up a stream after `no leader`, and after the error of a learner. It never gets those from
     /// an etcd that is starting or has failed, which does not serve. After another `Unavailable`, it tries the next member.
-    fn resumable(&self, status: Status) -> Status {
+    pub(super) fn resumable(&self, status: Status) -> Status {
         if self.node.is_frozen() {
             Status::unavailable("pintle: the member has left the cluster")
         } else if self.node.is_starting() || !self.node.is_in_raft() {

@@ -130,6 +130,7 @@ pub(super) async fn check_forwarded(command: &Bytes) -> Result<Body, String> {
             Err(format!("cluster version {} is not supported", raised.version))
         }
         Body::LeaseCheckpoint(_) => Err("only the leader decides on the remaining TTL of a lease".to_owned()),
+        Body::FirstRevision(_) => Err("only the leader decides on the revision after a restore".to_owned()),
         Body::AuthChange(command) if command.change.is_none() => Err("unknown change of users".to_owned()),
         body @ (Body::Compact(_)
         | Body::LeaseGrant(_)

@@ -19,6 +19,7 @@ mod data_dir;
 mod disk_stall;
 mod error;
 pub(crate) mod etcd_guard;
+pub(crate) mod first_revision;
 mod history;
 mod identity;
 mod ids;

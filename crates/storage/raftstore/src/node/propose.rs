@@ -162,6 +162,9 @@ impl Inner {
         deadline: Instant,
     ) -> std::result::Result<(u64, AppliedCommand), ProposeError> {
         let queued = match queueing {
+            // A write would take a revision that clients may have seen before the restore. Those of the leader itself
+            // follow a linearizable read, which waits, too.
+            Queueing::Wait if self.store.awaits_first_revision() => return Err(ProposeError::NotDelivered),
             Queueing::Wait => self.consensus.queue(command.len(), deadline).await,
             Queueing::Skip => Ok(self.consensus.skip_queue(command.len())),
         };
@@ -316,6 +319,7 @@ fn grows_data(command: &Bytes) -> bool {
             | command::Command::LeaseRevoke(_)
             | command::Command::LeaseCheckpoint(_)
             | command::Command::ClusterVersion(_)
+            | command::Command::FirstRevision(_)
             | command::Command::AuthChange(_)
             | command::Command::Login(_),
         )) => false,

@@ -100,6 +100,10 @@ impl Inner {
     /// Whether all acknowledged writes are applied here without asking anybody. This holds if this member is the only
     /// voter and has applied an entry of its current term, because it acknowledges only applied writes.
     pub(super) fn is_current(&self) -> bool {
+        if self.store.awaits_first_revision() {
+            return false;
+        }
+
         let applied_term = self.store.applied().map(|entry_id| entry_id.term);
         applied_term.is_some() && !self.is_frozen() && self.consensus.sole_voter_term() == applied_term
     }
@@ -109,7 +113,8 @@ impl Inner {
         let deadline = Instant::now() + READ_TIMEOUT;
         let confirmed = async {
             let index = self.leader_read_index().await?;
-            self.consensus.wait_applied(index).await.map_err(NodeError::from_read)
+            self.consensus.wait_applied(index).await.map_err(NodeError::from_read)?;
+            self.wait_for_first_revision().await
         };
 
         tokio::time::timeout_at(deadline, confirmed)

@@ -325,6 +325,7 @@ impl Node {
         node.run(async move { consensus.run_timers().await });
         node.run(members::complete_changes(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));
+        node.run(super::first_revision::log_after_restore(Arc::clone(&inner)));
         node.run(versions::raise(Arc::clone(&inner)));
         node.run(telemetry::measure_round_trips(Arc::clone(&inner)));
         node.run(integrity::compare_states(inner));

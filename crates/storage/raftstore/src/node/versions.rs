@@ -87,6 +87,7 @@ fn needed(command: &Command) -> u32 {
         | Command::Compact(_)
         | Command::LeaseGrant(_)
         | Command::LeaseRevoke(_)
+        | Command::FirstRevision(_)
         | Command::ClusterVersion(_) => 0,
         Command::LeaseCheckpoint(_) => Checkpoint::CLUSTER_VERSION,
         Command::AuthChange(_) | Command::Login(_) => Rights::CLUSTER_VERSION,

@@ -53,6 +53,13 @@ impl Records {
         history.inspect_err(|damaged| self.shared.note_failed_read(damaged.at))
     }
 
+    /// Continues after `revision`, in a restored state that has had no write yet.
+    pub(crate) fn skip_to(&self, revision: u64) {
+        let mut recent = self.shared.recent.write();
+        assert!(recent.revisions.is_empty(), "unwritten revisions would be lost");
+        *recent = RecentRevisions::new(revision, recent.bytes_max);
+    }
+
     /// The changes of one revision, if they are in memory.
     pub(crate) fn recent_revision(&self, revision: u64) -> Option<Arc<[Change]>> {
         self.shared.recent.read().revision(revision).cloned()

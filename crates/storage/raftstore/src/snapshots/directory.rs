@@ -214,6 +214,7 @@ fn snapshot(name: &str, file: Arc<dyn File>, header: &SnapshotHeader) -> Result<
         entry_id,
         membership: metadata.membership.clone(),
         revision: metadata.revision,
+        compacted: metadata.compacted,
         cluster_version: metadata.cluster_version,
         size,
         file,

@@ -42,6 +42,8 @@ pub struct SnapshotFile {
     pub membership: Option<(EntryId, Bytes)>,
     /// Revision of the last write in the snapshot.
     pub revision: u64,
+    /// Compact revision.
+    pub compacted: u64,
     /// Cluster version at that entry.
     pub cluster_version: u32,
     /// Size in bytes.

@@ -46,7 +46,10 @@ fn decode_deepest(bytes: Bytes) -> Option<Command> {
 /// Whether a command is accepted while changes of keys are not. Keep-alives must continue, and an operator must log in
 /// to clear an alarm or to save a backup.
 pub fn changes_no_keys(body: &Body) -> bool {
-    matches!(body, Body::ClusterVersion(_) | Body::LeaseCheckpoint(_) | Body::Login(_))
+    matches!(
+        body,
+        Body::ClusterVersion(_) | Body::FirstRevision(_) | Body::LeaseCheckpoint(_) | Body::Login(_)
+    )
 }
 
 /// Number of compares and operations of a transaction, including nested ones.

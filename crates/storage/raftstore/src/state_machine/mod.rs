@@ -47,7 +47,8 @@ const FIRST_REVISION: u64 = 1;
 pub struct State {
     /// The revision of the last write.
     pub revision: u64,
-    /// Compacted revision; older ones can't be read. 0 when nothing was compacted.
+    /// Compacted revision; older ones can't be read. 0 when nothing was compacted. It is above `revision` only while the
+    /// state [awaits its first revision](State::awaits_first_revision).
     pub compacted: u64,
     /// Keys with their versions.
     pub index: KeyIndex,
@@ -99,8 +100,7 @@ pub struct Applied {
 pub enum CommandResponse {
     /// A transaction.
     Txn(TxnResponse),
-    /// No content: for a compaction, a revocation, a lease checkpoint or a new cluster version, and for a transaction
-    /// whose response would be too large.
+    /// No content: for all other commands, and for a transaction whose response would be too large.
     Done,
     /// A lease, with its id and its time to live in seconds.
     Lease {
@@ -209,6 +209,10 @@ pub fn apply(
             Ok(without_changes(Ok(CommandResponse::Done)))
         }
         Body::Login(_) => Ok(without_changes(Err(CommandError::Auth(AuthError::WrongPassword)))),
+        Body::FirstRevision(first) => {
+            guard.state_mut().begin_at(first.revision);
+            Ok(without_changes(Ok(CommandResponse::Done)))
+        }
         Body::ClusterVersion(request) if request.version > CLUSTER_VERSION_MAX => {
             Err(ApplyError::UnknownCommand)
         }
@@ -247,6 +251,21 @@ impl State {
     pub(crate) fn set_rights(&mut self, rights: Arc<Rights>) {
         self.index.measure_directories(rights.state().tenants.iter().map(|tenant| tenant.name.as_bytes()));
         self.rights = rights;
+    }
+
+    /// Whether the state was restored, and no leader has logged the revision from which it continues. Even the current
+    /// revision is compacted until then, which is true of no other state.
+    pub fn awaits_first_revision(&self) -> bool {
+        self.compacted > self.revision
+    }
+
+    /// Continues a restored state from `revision`. A new leader may repeat the command before it has applied that of
+    /// its predecessor, so later ones have no effect.
+    fn begin_at(&mut self, revision: u64) {
+        if self.awaits_first_revision() {
+            self.revision = revision.max(self.compacted);
+            self.compacted = self.revision;
+        }
     }
 
     /// Sets the compacted revision. The caller removes older versions.
@@ -294,7 +313,7 @@ mod tests {
     use crate::key_index::{ChangeId, Record};
     use pintle_wire::etcdserverpb::request_op::Request;
     use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
-    use pintle_wire::pintle::command::LeaseRevoke;
+    use pintle_wire::pintle::command::{FirstRevision, LeaseRevoke};
 
     /// A reader for tests that read no values.
     #[derive(Debug)]
@@ -378,6 +397,21 @@ mod tests {
         assert_eq!(deleted.changes.len(), 2500);
         assert_eq!(recorded.seen, [(3, 2500, 0); 2]);
         assert_eq!((recorded.state.revision, keys(&recorded.state).len()), (4, 0));
+    }
+
+    #[test]
+    fn only_the_first_revision_after_a_restore_counts() {
+        let begin_at = |state: &mut State, revision| {
+            let command = Some(Body::FirstRevision(FirstRevision { revision }));
+            state.apply(&NoRecords, Command { command, ..Command::default() }).unwrap();
+            (state.revision, state.compacted)
+        };
+
+        let mut restored = State { revision: 10, compacted: 11, ..State::default() };
+        assert_eq!(begin_at(&mut restored.clone(), 5), (11, 11), "revisions never go back");
+        assert_eq!(begin_at(&mut restored, 500), (500, 500));
+        assert_eq!(begin_at(&mut restored, 600), (500, 500));
+        assert_eq!(begin_at(&mut State::default(), 500), (1, 0));
     }
 
     #[test]

@@ -155,7 +155,14 @@ fn apply_command(
     let changes_rights = matches!(command.command, Some(Body::AuthChange(_)));
     let login = if let Some(Body::Login(login)) = &command.command { Some(login.clone()) } else { None };
 
+    let sets_revision =
+        matches!(command.command, Some(Body::FirstRevision(_))) && inner.state.awaits_first_revision();
+
     let Applied { result, changes } = state_machine::apply(inner, records, command, is_awaited)?;
+    if sets_revision {
+        records.skip_to(inner.state.revision);
+        shared.watcher_groups.reset(inner.state.revision);
+    }
     if changes_rights {
         shared.announce_rights(&inner.state.rights);
     }
@@ -202,7 +209,12 @@ fn changed_leases(command: &Command) -> Vec<i64> {
         Some(Body::LeaseRevoke(revoke)) => vec![revoke.id],
         Some(Body::LeaseCheckpoint(checkpoint)) => checkpoint.leases.iter().map(|lease| lease.id).collect(),
         Some(
-            Body::Txn(_) | Body::Compact(_) | Body::ClusterVersion(_) | Body::AuthChange(_) | Body::Login(_),
+            Body::Txn(_)
+            | Body::Compact(_)
+            | Body::ClusterVersion(_)
+            | Body::FirstRevision(_)
+            | Body::AuthChange(_)
+            | Body::Login(_),
         )
         | None => Vec::new(),
     }

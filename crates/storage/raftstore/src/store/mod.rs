@@ -216,6 +216,11 @@ impl Store {
         self.shared.state.read().state.compacted
     }
 
+    /// See [`State::awaits_first_revision`].
+    pub fn awaits_first_revision(&self) -> bool {
+        self.shared.state.read().state.awaits_first_revision()
+    }
+
     /// Returns a lease with its keys.
     pub fn lease(&self, id: i64) -> Option<Lease> {
         self.shared.state.read().state.leases.get(id).cloned()

@@ -4,7 +4,7 @@ use super::members::Members;
 use crate::fixtures::{delete, get_all, options, put};
 use futures_util::StreamExt;
 use pintle_raftstore::backup::{
-    self, BackupError, CheckReport, FileCondition, RestoreOptions, Restored,
+    self, BackupError, Bump, CheckReport, FileCondition, RestoreOptions, Restored,
 };
 use pintle_raftstore::node::Node;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
@@ -74,8 +74,8 @@ pub(crate) fn restore_options(
         name: member.name,
         members: member.members,
         token: Some(member.token),
-        bump: BUMP,
-        mark_compacted: true,
+        bump: Bump::By(BUMP),
+        undone_revisions: 0,
         discard_auth: false,
         id_from_content: false,
     }
@@ -161,8 +161,13 @@ async fn members_restored_with_different_options_reject_each_other() {
 
     let first = cluster(&options(0, "first"));
     assert_eq!(cluster(&options(1, "same")), first);
-    assert_ne!(cluster(&RestoreOptions { bump: BUMP + 1, ..options(1, "bump") }), first);
-    assert_ne!(cluster(&RestoreOptions { bump: 0, mark_compacted: false, ..options(1, "mark") }), first);
+    assert_ne!(cluster(&RestoreOptions { bump: Bump::By(BUMP + 1), ..options(1, "bump") }), first);
+    assert_ne!(cluster(&RestoreOptions { bump: Bump::By(0), ..options(1, "mark") }), first);
+
+    let by_default = |index, name| cluster(&RestoreOptions { bump: Bump::ToClock, ..options(index, name) });
+    let explicit = RestoreOptions { bump: Bump::By(1_000_000_000), ..options(1, "explicit") };
+    assert_eq!(by_default(0, "clock-0"), by_default(1, "clock-1"));
+    assert_ne!(by_default(0, "clock"), cluster(&explicit));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -205,7 +210,7 @@ async fn history_is_kept_without_a_revision_bump() {
     let (_directory, file, before) = backed_up().await;
     let members = Members::start_on(1, |urls, directories| {
         let options = restore_options(&file, directories.join("0"), 0, urls);
-        restore(&RestoreOptions { bump: 0, mark_compacted: false, ..options }).unwrap();
+        restore(&RestoreOptions { bump: Bump::By(0), ..options }).unwrap();
     })
     .await;
 
@@ -258,9 +263,7 @@ async fn options_that_would_confuse_two_clusters_are_rejected() {
     let urls = status.members.values().next().unwrap().peer_urls.clone();
     let options = restore_options(&file, directory.path().join("member"), 0, &urls);
     assert!(matches!(restore(&options), Err(BackupError::SameIds { .. })), "old URLs and the old token");
-    let unmarked = RestoreOptions { mark_compacted: false, token: None, ..options.clone() };
-    assert!(matches!(restore(&unmarked), Err(BackupError::BumpWithoutMark)));
-    let huge = RestoreOptions { bump: u64::MAX, token: None, ..options.clone() };
+    let huge = RestoreOptions { bump: Bump::By(u64::MAX), token: None, ..options.clone() };
     assert!(matches!(restore(&huge), Err(BackupError::RevisionTooHigh { .. })));
     let nobody = RestoreOptions { name: "nobody".to_owned(), token: None, ..options.clone() };
     assert!(matches!(restore(&nobody), Err(BackupError::NotAMember(_))));

@@ -5,7 +5,7 @@ pub struct Command {
     pub user: ::prost::alloc::string::String,
     #[prost(bool, tag = "15")]
     pub is_from_member: bool,
-    #[prost(oneof = "command::Command", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "command::Command", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub command: ::core::option::Option<command::Command>,
 }
 /// Nested message and enum types in `Command`.
@@ -28,6 +28,8 @@ pub mod command {
         AuthChange(super::AuthChange),
         #[prost(message, tag = "8")]
         Login(super::Login),
+        #[prost(message, tag = "9")]
+        FirstRevision(super::FirstRevision),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -99,6 +101,11 @@ pub struct CheckpointedLease {
 pub struct ClusterVersion {
     #[prost(uint32, tag = "1")]
     pub version: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FirstRevision {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Outcome {

@@ -84,10 +84,7 @@ fn restore(
     runtime.block_on(write_backup(&reader, &moment, users, &options.backup))?;
 
     // Clients have seen the revisions after the target, too, and those of other timelines.
-    if options.bump > 0 {
-        let undone = reader.highest_revision().saturating_sub(moment.position.revision);
-        options.bump = options.bump.saturating_add(undone);
-    }
+    options.undone_revisions = reader.highest_revision().saturating_sub(moment.position.revision);
     let restored = backup::restore(&options, &mut progress::of_stages()).map_err(failed)?;
     Ok((restored, moment))
 }

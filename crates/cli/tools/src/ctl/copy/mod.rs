@@ -13,7 +13,7 @@ use pintle_archive::Timestamp;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::printable;
 use pintle_config::CopyConfig;
-use pintle_raftstore::backup::{self, BackupBuilder, RestoreOptions};
+use pintle_raftstore::backup::{self, BackupBuilder, Bump, RestoreOptions};
 use pintle_raftstore::key_index::Record;
 use pintle_raftstore::node::tenants::closed_key;
 use serde::{Deserialize, Serialize};
@@ -114,8 +114,8 @@ pub async fn copy(
         name: member.name.to_owned(),
         members: BTreeMap::from([(member.name.to_owned(), vec![member.peer_url.to_owned()])]),
         token: None,
-        bump: 0,
-        mark_compacted: false,
+        bump: Bump::By(0),
+        undone_revisions: 0,
         discard_auth: false,
         id_from_content: true,
     };

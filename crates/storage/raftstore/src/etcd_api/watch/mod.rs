@@ -29,6 +29,9 @@ impl Watch for Service {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let is_leader_required = wants_leader(request.metadata());
         self.check_stream_admission(is_leader_required)?;
+        // Here, because a client opens a stream again after an error, and gives up a watch that is cancelled.
+        let restored = self.node.require_first_revision().await;
+        restored.map_err(|error| self.resumable(error.into()))?;
         let credentials = self.credentials(&request);
 
         let service = Arc::new(self.clone());

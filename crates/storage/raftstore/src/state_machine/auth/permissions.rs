@@ -26,6 +26,7 @@ impl State {
             | Command::AuthChange(_)
             | Command::Login(_)
             | Command::ClusterVersion(_)
+            | Command::FirstRevision(_)
             | Command::LeaseCheckpoint(_) => self.rights.check_root(user),
         }
     }
