@@ -28,7 +28,7 @@ Examples:
   pintle-chaos control-plane --embedded --encryption --small-disks
   pintle-chaos control-plane --seed 42 --only hung-disk,lose-responses
   pintle-chaos control-plane --upgrade-from /usr/bin/pintle --binary target/release/pintle
-  pintle-chaos control-plane --upgrade-from /usr/bin/pintle --max-cluster-version 2";
+  pintle-chaos control-plane --upgrade-from /usr/bin/pintle --max-cluster-version 3";
 
 /// Inject faults into API servers and their storage cluster under load, and check the guarantees of the Kubernetes API
 #[derive(Debug, clap::Args)]
@@ -169,7 +169,7 @@ mod tests {
             "--minutes NaN",
             "--apiservers 1",
             "--embedded --nodes 3",
-            "--max-cluster-version 2",
+            "--max-cluster-version 3",
         ] {
             assert!(selected(flags).is_err(), "{flags}");
         }

@@ -11,6 +11,7 @@ mod run;
 mod single;
 
 use fleet::Loss::{Killed, Stopped};
+use pintle_skip::releases::PREVIOUS_RELEASE;
 use pintle_tests::{Directory, released};
 use run::{Faults, run};
 
@@ -20,22 +21,13 @@ async fn rolling_upgrade_interrupts_no_request() {
     run(&Faults { losses: [Stopped; 3], compacts: false, upgrades_from: None }).await;
 }
 
-/// Rolling upgrade from the first release: three storage members, then the API servers. No event is lost, and
+/// Rolling upgrade from the previous release: three storage members, then the API servers. No event is lost, and
 /// no request fails while API servers are replaced.
 #[tokio::test]
 async fn cluster_is_upgraded_under_load() {
-    upgrade_under_load(run::FIRST_RELEASE).await;
-}
-
-#[tokio::test]
-async fn last_release_is_upgraded_under_load() {
-    upgrade_under_load("df989f4").await;
-}
-
-async fn upgrade_under_load(release: &'static str) {
     let directory = Directory::new();
-    let Some(program) = released(release, &directory) else { return };
-    run(&Faults { losses: [Stopped; 3], compacts: false, upgrades_from: Some((release, program)) }).await;
+    let Some(program) = released(PREVIOUS_RELEASE, &directory) else { return };
+    run(&Faults { losses: [Stopped; 3], compacts: false, upgrades_from: Some(program) }).await;
 }
 
 /// API servers are killed and stopped during compactions: clients resume on another one, or get 410.

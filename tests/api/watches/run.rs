@@ -59,12 +59,9 @@ pub(super) struct Faults {
     /// How each API server ends.
     pub(super) losses: [Loss; APISERVERS],
     pub(super) compacts: bool,
-    /// Commit and program of an earlier release, which three storage members and all API servers run at first.
-    pub(super) upgrades_from: Option<(&'static str, PathBuf)>,
+    /// Program of the previous release, which three storage members and all API servers run at first.
+    pub(super) upgrades_from: Option<PathBuf>,
 }
-
-/// Its API servers have known faults, which the checks allow for.
-pub(super) const FIRST_RELEASE: &str = "82dc5ff";
 
 /// Runs the workload and checks its recording. Returns the servers, which still run.
 pub(super) async fn run(faults: &Faults) -> Fleet {
@@ -77,14 +74,10 @@ pub(super) async fn run(faults: &Faults) -> Fleet {
     let batch = requests as usize / (1 + 2 * APISERVERS);
 
     let mut fleet = match &faults.upgrades_from {
-        Some((_, program)) => Fleet::start(program, 3).await,
+        Some(program) => Fleet::start(program, 3).await,
         None => Fleet::start(pintle(), 1).await,
     };
     let connection = Arc::new(BalancedConnection::new(fleet.balancer.address(), fleet.certificate()));
-    let has_first_release = matches!(faults.upgrades_from, Some((FIRST_RELEASE, _)));
-    // While their cache lags behind storage, API servers of the first release return the first page as the
-    // whole list.
-    connection.has_pages.store(!has_first_release, Ordering::SeqCst);
     let mut workload = Workload::start(vec![connection.clone()], options(seed));
     connection.allow(batch).await;
 
@@ -103,9 +96,6 @@ pub(super) async fn run(faults: &Faults) -> Fleet {
     for (index, loss) in faults.losses.into_iter().enumerate() {
         connection.allow(batch).await;
         fleet.replace(index, loss, random.random(), random.random()).await;
-        if index + 1 == APISERVERS {
-            connection.has_pages.store(true, Ordering::SeqCst);
-        }
 
         connection.allow(batch).await;
         if faults.compacts {
@@ -123,10 +113,7 @@ pub(super) async fn run(faults: &Faults) -> Fleet {
     read_changes(&storage, &mut stored).await;
 
     let mut violations = check_against_storage(&recording, &stored);
-    // API servers of the first release repeat a delete whose outcome is unknown, and then don't find the object.
-    if !has_first_release {
-        violations.extend(check(&recording));
-    }
+    violations.extend(check(&recording));
     assert_no_violations(&recording, &violations);
     assert!(errors.is_empty(), "{errors:?}");
     assert_served(&recording, faults, storage_restarts);
@@ -198,7 +185,7 @@ fn assert_no_violations(recording: &Recording, violations: &[Violation]) {
 }
 
 /// The guarantees allow any request to fail. Here only a kill may break a connection, and only the restart of a
-/// storage member may cause a 5xx: API servers of the first release don't wait for the election of a new leader.
+/// storage member may cause a 5xx.
 fn assert_served(recording: &Recording, faults: &Faults, storage_restarts: Option<Range<Moment>>) {
     let has_kills = faults.losses.contains(&Loss::Killed);
     let overlaps_restarts = |call: &Call| {
@@ -233,8 +220,6 @@ struct BalancedConnection {
     idle: Mutex<VecDeque<Connection>>,
     /// One permit for each request that may still be sent. Once it is closed, all requests may.
     allowed: Semaphore,
-    /// Whether lists keep their `limit`. Without one they come in a single page.
-    has_pages: AtomicBool,
     /// Whether a watch got a bookmark other than the end of its initial events.
     has_bookmark: Arc<AtomicBool>,
 }
@@ -246,7 +231,6 @@ impl BalancedConnection {
             certificate,
             idle: Mutex::default(),
             allowed: Semaphore::new(0),
-            has_pages: AtomicBool::new(true),
             has_bookmark: Arc::default(),
         }
     }
@@ -296,11 +280,7 @@ impl BalancedConnection {
         mut idle: Option<Connection>,
         original: &Request<Bytes>,
     ) -> hyper::Result<(Connection, Response<Incoming>)> {
-        let mut target = original.uri().to_string();
-        if !self.has_pages.load(Ordering::SeqCst) {
-            target = target.replace("limit=", "ignored=");
-        }
-
+        let target = original.uri().to_string();
         loop {
             let mut attempt = request(
                 original.method().as_str(),

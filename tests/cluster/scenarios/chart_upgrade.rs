@@ -5,26 +5,19 @@ use super::chart::{PAGE, Release};
 use crate::cluster::Cluster;
 use crate::files;
 use crate::progress::step;
+use pintle_skip::releases::PREVIOUS_RELEASE;
 use pintle_tests::{Directory, manual};
 
-/// The release from which the chart is upgraded.
-#[derive(Clone, Copy)]
-pub(super) struct Earlier {
-    commit: &'static str,
-    version: &'static str,
-}
-
-pub(super) const LAST_RELEASE: Earlier = Earlier { commit: "df989f4", version: "0.3.0" };
-/// Its upgrade also raises the cluster version.
-pub(super) const FIRST_VERSION: Earlier = Earlier { commit: "f0955a3", version: "0.1.0" };
+/// Version of the release from which the chart is upgraded.
+const PREVIOUS_VERSION: &str = "0.4.0";
 
 /// The default numbers of replicas.
 const MEMBERS: usize = 3;
 const APISERVERS: usize = 2;
 
-pub(super) async fn run(cluster: &Cluster, earlier: Earlier) {
+pub(super) async fn run(cluster: &Cluster) {
     let gateway = &cluster.gateway;
-    import_earlier_release(cluster, earlier).await;
+    import_earlier_release(cluster).await;
     let old = gateway.run("/shared/earlier/pintle version").await;
     let new = gateway.run("/opt/pintle/pintle version").await;
     assert_ne!(old, new, "--binary is the earlier release");
@@ -37,7 +30,7 @@ pub(super) async fn run(cluster: &Cluster, earlier: Earlier) {
     step("Upgrading the storage");
     let commands = manual::commands(PAGE, "Upgrade");
     let (upgrade_apiservers, upgrade_storage) = commands.split_last().unwrap();
-    release.run(&manual::replace(&upgrade_storage.join("\n"), "OLD", earlier.version)).await;
+    release.run(&manual::replace(&upgrade_storage.join("\n"), "OLD", PREVIOUS_VERSION)).await;
     assert_eq!(versions(&release, "storage", MEMBERS).await, [new.as_str(); MEMBERS]);
     assert_eq!(versions(&release, "apiserver", APISERVERS).await, [old.as_str(); APISERVERS]);
     assert_eq!(release.read().await, "before");
@@ -55,8 +48,9 @@ pub(super) async fn run(cluster: &Cluster, earlier: Earlier) {
 }
 
 /// Puts its program and chart into `/shared/earlier`, and its image on all nodes.
-async fn import_earlier_release(cluster: &Cluster, earlier: Earlier) {
-    let Earlier { commit, version } = earlier;
+async fn import_earlier_release(cluster: &Cluster) {
+    let commit = PREVIOUS_RELEASE;
+    let version = PREVIOUS_VERSION;
     step(&format!("Importing the release {commit}"));
     let directory = Directory::on_disk();
     let binary = pintle_tests::released(commit, &directory)

@@ -35,8 +35,6 @@ pub(crate) enum Scenario {
     Chart,
     /// The upgrade of the Helm chart from the last release
     ChartUpgrade,
-    /// The same from 0.1.0, which raises the cluster version
-    ChartUpgradeFromFirst,
     /// From empty hosts to a cluster, with Pintle under systemd
     Systemd,
     /// pintle init and install: certificates are renewed and machines replaced, under load
@@ -57,7 +55,7 @@ impl Scenario {
             Scenario::Migration | Scenario::Versions => {
                 Topology { control_planes: 3, workers: 0, implementation: Stock }
             }
-            Scenario::Chart | Scenario::ChartUpgrade | Scenario::ChartUpgradeFromFirst => {
+            Scenario::Chart | Scenario::ChartUpgrade => {
                 Topology { control_planes: 1, workers: 2, implementation: Pintle }
             }
             Scenario::Install => Topology { control_planes: 4, workers: 0, implementation: Pintle },
@@ -81,10 +79,7 @@ impl Scenario {
             Scenario::Restore => restore::run(cluster).await,
             Scenario::Undelete => undelete::run(cluster).await,
             Scenario::Chart => chart::run(cluster).await,
-            Scenario::ChartUpgrade => chart_upgrade::run(cluster, chart_upgrade::LAST_RELEASE).await,
-            Scenario::ChartUpgradeFromFirst => {
-                chart_upgrade::run(cluster, chart_upgrade::FIRST_VERSION).await
-            }
+            Scenario::ChartUpgrade => chart_upgrade::run(cluster).await,
             Scenario::Install => install::run(cluster).await,
             Scenario::Names => names::run(cluster).await,
             Scenario::Systemd => systemd::run(cluster).await,

@@ -1,12 +1,14 @@
 //! The history that storage members keep on their own disks. The right answer is the list of the test's own writes.
 
 use super::Archive;
+use crate::releases::formats;
 use pintle_meta::{Object, Value};
+use pintle_skip::releases::PREVIOUS_RELEASE;
 use pintle_storage::{Error, Revision, Storage};
 use pintle_testkit::process::Process;
 use pintle_testkit::{eventually, visible_entries};
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Cluster, Directory};
+use pintle_tests::{Apiserver, Cluster, Directory, Protocol, pintle, released};
 use pintle_wire::pintle::history::ReadRequest;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -29,8 +31,12 @@ impl Members {
     }
 
     fn start(&self, index: usize, flags: &[&str]) -> Process {
+        self.start_program(pintle(), index, flags)
+    }
+
+    fn start_program(&self, program: &Path, index: usize, flags: &[&str]) -> Process {
         let own = ["--initial-cluster", &self.plan.initial_cluster(), "--history-retention=24h"];
-        self.plan.start_with(index, &self.data(index), &[&own, flags].concat())
+        self.plan.start_program(program, index, &self.data(index), &[&own, flags].concat())
     }
 
     /// Waits until these members have the current revision in their history, and returns it.
@@ -107,6 +113,45 @@ async fn history_is_whole_after_each_member_was_down_and_one_lost_its_disk() {
 
     processes[0].kill();
     api.until(OF_OBJECT, |report| report.text_at(&["reach"]).contains("does not serve its history")).await;
+}
+
+#[tokio::test]
+async fn history_is_whole_after_an_upgrade_and_a_downgrade() {
+    let members = Members::new(1);
+    let Some(old) = released(PREVIOUS_RELEASE, &members.directory) else { return };
+
+    let mut written = Vec::new();
+    for (count, program) in [&old, pintle(), &old].into_iter().enumerate() {
+        let member = members.start_program(program, 0, &[]);
+        members.plan.healthy().await;
+        let server = Apiserver::start_program(program, &[&members.plan.etcd_servers()]);
+        server.until("/readyz", 200).await;
+        let mut api = Cluster { client: server.connect(Protocol::H2).await, server };
+
+        members.archived([0]).await;
+        written.push(write(&mut api, count).await);
+        members.compact([0]).await;
+        api.until(OF_OBJECT, |report| revisions(report) == written).await;
+        drop(api);
+        member.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn history_in_the_files_of_release_0_4_0_is_continued() {
+    let directory = Directory::new();
+    formats::unpack("dd422fa", "history.tar.gz", &directory);
+    let members = Members { plan: Plan::new(1, "history"), directory };
+
+    // The files get older each day, but must not expire.
+    let _member = members.plan.start_with(0, &members.data(0), &["--history-retention=876000h"]);
+    members.plan.healthy().await;
+    let mut api = Cluster::start_with(&[&members.plan.etcd_servers()]).await;
+    let written = write(&mut api, 3).await;
+    members.compact([0]).await;
+
+    let report = api.until(OF_OBJECT, |report| revisions(report).last() == Some(&written)).await;
+    assert_eq!(revisions(&report).len(), 4, "{report:?}");
 }
 
 #[tokio::test]

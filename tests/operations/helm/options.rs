@@ -123,7 +123,9 @@ async fn earlier_release_has_all_flags_that_it_gets() {
         return;
     }
 
-    for (commit, version) in [("f0955a3", "0.1.0"), ("77a1644", "0.2.0"), ("df989f4", "0.3.0")] {
+    for (commit, version) in
+        [("f0955a3", "0.1.0"), ("77a1644", "0.2.0"), ("df989f4", "0.3.0"), ("dd422fa", "0.4.0")]
+    {
         let commands = std::fs::read_to_string(fixture(commit, "commands.txt")).unwrap();
         let objects = template(&[&format!("--set=apiserver.imageTag={version}")]).await;
 

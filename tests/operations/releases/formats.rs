@@ -14,7 +14,7 @@ const WRITERS: [&str; 3] = ["3", "77a1644", "df989f4"];
 /// The first 30 are in the snapshot, and the others in the log.
 pub(crate) const KEYS: usize = 40;
 
-pub(super) fn fixture(writer: &str, name: &str) -> PathBuf {
+pub(crate) fn fixture(writer: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("operations/releases/formats").join(writer).join(name)
 }
 

@@ -1,8 +1,9 @@
-//! The users and tenants of release 0.3.0 keep their keys, rights and limits: in its files, during a rolling upgrade,
+//! The users and tenants of earlier releases keep their keys, rights and limits: in their files, during a rolling upgrade,
 //! and on the way back. `data/README.md` describes the files.
 
 use super::formats;
 use crate::support::json_output;
+use pintle_skip::releases::PREVIOUS_RELEASE;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, ctl};
@@ -11,7 +12,8 @@ use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
 use std::time::Duration;
 
-const RELEASE: &str = "df989f4";
+/// The releases with users: 0.3.0 and 0.4.0.
+const WRITERS: [&str; 2] = ["df989f4", "dd422fa"];
 /// Limit of each tenant, in bytes.
 const LIMIT: usize = 10_000;
 /// The tenants in the files of the release.
@@ -20,7 +22,7 @@ const STORED_TENANTS: [&str; 2] = ["blue", "green"];
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_are_upgraded_and_downgraded() {
     let directory = Directory::new();
-    let Some(old) = released(RELEASE, &directory) else { return };
+    let Some(old) = released(PREVIOUS_RELEASE, &directory) else { return };
     let plan = Plan::new(3, "tenants");
     let cluster = plan.initial_cluster();
     let flags = ["--initial-cluster", &cluster, "--bcrypt-cost=4"];
@@ -66,9 +68,9 @@ async fn members_are_upgraded_and_downgraded() {
 #[tokio::test]
 async fn data_directory_opens() {
     // Without its state database, the member reads the snapshot and the log.
-    for has_state in [true, false] {
+    for (writer, has_state) in WRITERS.into_iter().flat_map(|writer| [(writer, true), (writer, false)]) {
         let directory = Directory::new();
-        formats::unpack(RELEASE, "tenants.tar.gz", &directory);
+        formats::unpack(writer, "tenants.tar.gz", &directory);
         let data = directory.path().join("data");
         if !has_state {
             std::fs::remove_dir_all(data.join("state")).unwrap();
@@ -80,10 +82,16 @@ async fn data_directory_opens() {
 
 #[tokio::test]
 async fn backup_is_restored() {
+    for writer in WRITERS {
+        assert_backup_is_restored(writer).await;
+    }
+}
+
+async fn assert_backup_is_restored(writer: &str) {
     let directory = Directory::new();
     let data = directory.path().join("data");
     let plan = Plan::new(1, "formats");
-    let backup = formats::fixture(RELEASE, "tenants.db");
+    let backup = formats::fixture(writer, "tenants.db");
 
     let restore = ["snapshot", "restore", backup.to_str().unwrap(), "--data-dir", data.to_str().unwrap()];
     let member = ["--name", &Plan::name(0), "--initial-advertise-peer-urls", &plan.peers[0]];

@@ -9,6 +9,9 @@ use std::process::{Command, Stdio};
 /// Environment variable that names a directory with `RELEASE/pintle` or `RELEASE/pintle.xz`.
 pub const RELEASES: &str = "PINTLE_RELEASES";
 
+/// Commit of release 0.4.0. It is the only one beside which members run.
+pub const PREVIOUS_RELEASE: &str = "dd422fa";
+
 /// The file of a release in such a directory.
 pub fn find(releases: &Path, release: &str) -> Option<PathBuf> {
     let candidates = ["pintle", "pintle.xz"].map(|name| releases.join(release).join(name));

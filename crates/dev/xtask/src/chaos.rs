@@ -4,7 +4,7 @@ use crate::Outcome;
 use crate::failure::Failure;
 use crate::program::{self, cargo};
 use pintle_skip::path_in_variable;
-use pintle_skip::releases::{RELEASES, find, unpack};
+use pintle_skip::releases::{PREVIOUS_RELEASE, RELEASES, find, unpack};
 use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
@@ -13,9 +13,6 @@ use std::process::Command;
 /// Flags of the short test of the control plane. There is only time for one line in each run.
 const SHORT_MODES: [&[&str]; 4] =
     [&["--apiservers=2"], &["--apiservers=2"], &["--apiservers=2", "--encryption"], &["--embedded"]];
-
-/// The last releases by their commits, each with its cluster version. Only an upgrade from the first raises the version.
-const EARLIER_RELEASES: [(&str, &str); 3] = [("f0955a3", "2"), ("77a1644", "3"), ("df989f4", "3")];
 
 /// Runs the programs that are built, for a few faults.
 pub(crate) fn run_briefly() -> Outcome {
@@ -45,14 +42,11 @@ pub(crate) fn run_with_small_disks(server: &Path, minutes: &str) -> Outcome {
     program::run(control_plane(server, minutes).args(["--small-disks", "--embedded"]))
 }
 
-/// The same for an upgrade from each of the last releases, and the way back.
+/// The same for an upgrade from the previous release, and the way back.
 pub(crate) fn run_with_upgrade(server: &Path, minutes: &str) -> Outcome {
-    for (release, cluster_version) in EARLIER_RELEASES {
-        let mut command = control_plane(server, minutes);
-        command.args(["--max-cluster-version", cluster_version]);
-        program::run(command.arg("--upgrade-from").arg(earlier_program(release)?))?;
-    }
-    Ok(())
+    let mut command = control_plane(server, minutes);
+    command.args(["--max-cluster-version=3", "--upgrade-from"]);
+    program::run(command.arg(earlier_program(PREVIOUS_RELEASE)?))
 }
 
 fn control_plane(server: &Path, minutes: &str) -> Command {
