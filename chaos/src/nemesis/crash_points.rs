@@ -42,7 +42,7 @@ enum Work {
     ChangeMembers,
 }
 
-const POINTS: [(&str, Work); 16] = [
+const POINTS: [(&str, Work); 15] = [
     ("snapshot-written", Work::WriteSnapshot),
     ("snapshot-renamed", Work::WriteSnapshot),
     ("log-purge-recorded", Work::WriteSnapshot),
@@ -53,7 +53,6 @@ const POINTS: [(&str, Work); 16] = [
     ("snapshot-install-written", Work::ReceiveSnapshot),
     ("compaction-applied", Work::Compact),
     ("compaction-removing", Work::Compact),
-    ("format-recorded", Work::Compact),
     ("defragment-copied", Work::Defragment),
     ("defragment-switched", Work::Defragment),
     ("member-added", Work::ChangeMembers),

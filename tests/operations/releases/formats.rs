@@ -1,15 +1,17 @@
-//! The compressed files of cluster version 3 still open. `data/README.md` describes them.
+//! The files of members, and their backups, still open in each format. `data/README.md` describes them.
 
 use super::extract;
-use crate::support::{all_keys, json_output, restore_members};
+use crate::support::{all_keys, json_output, restore_members, run};
 use pintle_storage::KeyValue;
-use pintle_tests::Directory;
 use pintle_tests::member::Plan;
+use pintle_tests::{Apiserver, Directory, pintle};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Directories in `formats/`, by the program that wrote them: the first build with version 3, 0.2.0 and 0.3.0.
-const WRITERS: [&str; 3] = ["3", "77a1644", "df989f4"];
+/// Directories in `formats/` of cluster versions 1 and 2. Each also has a lease without keys.
+const EARLY_WRITERS: [&str; 2] = ["82dc5ff", "f0955a3"];
+/// Those of version 3, by the program that wrote them: the first build with that version, 0.2.0, 0.3.0 and 0.4.0.
+const WRITERS: [&str; 4] = ["3", "77a1644", "df989f4", "dd422fa"];
 
 /// The first 30 are in the snapshot, and the others in the log.
 pub(crate) const KEYS: usize = 40;
@@ -44,49 +46,87 @@ pub(crate) fn assert_first_keys(found: &[KeyValue], count: usize) {
     }
 }
 
-/// Starts a member that can't raise the cluster version, so the version that it reports comes from its files.
-async fn assert_opens_at_version_3(data: &Path) {
-    let plan = Plan::new(1, "formats");
-    let _member = plan.start_with(0, data, &["--max-cluster-version=2"]);
-    plan.healthy().await;
+fn all_writers() -> impl Iterator<Item = &'static str> {
+    EARLY_WRITERS.into_iter().chain(WRITERS)
+}
 
+async fn assert_has_all_data(plan: &Plan, writer: &str) {
     assert_first_keys(&all_keys(&plan.storage()).await, KEYS);
+    let leases = plan.ctl("lease list").await.assert_success();
+    let count = usize::from(EARLY_WRITERS.contains(&writer));
+    assert!(leases.starts_with(&format!("found {count} leases")), "{writer}: {leases}");
+
     let statuses = json_output(plan.ctl("endpoint status -w json").await);
     assert_eq!(statuses[0]["Status"]["clusterVersion"], 3);
 }
 
+/// The second start reads what the first one has written into the old files.
+async fn assert_opens(writer: &str, data: &Path) {
+    let plan = Plan::new(1, "formats");
+    for _ in 0..2 {
+        let member = plan.start_with(0, data, &[]);
+        plan.healthy().await;
+        assert_has_all_data(&plan, writer).await;
+        assert!(!member.log().contains("set aside"), "{writer}: {}", member.log());
+        member.stop().await;
+    }
+
+    // Release 0.1.0 would take compressed data for damage, but it rejects this format.
+    assert!(fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#), "{writer}");
+}
+
 #[tokio::test]
 async fn state_database_opens() {
-    for writer in WRITERS {
+    for writer in all_writers() {
         let directory = Directory::new();
         let data = unpack_member(writer, &directory);
-        assert!(data.join("state/state-2/values-0").is_file());
+        assert_eq!(data.join("state/state-2/values-0").is_file(), WRITERS.contains(&writer));
         // The member could rebuild it from these.
         fs::remove_dir_all(data.join("snapshots")).unwrap();
 
-        assert_opens_at_version_3(&data).await;
+        assert_opens(writer, &data).await;
     }
 }
 
 #[tokio::test]
 async fn snapshot_and_log_open() {
-    for writer in WRITERS {
+    for writer in all_writers() {
         let directory = Directory::new();
         let data = unpack_member(writer, &directory);
         fs::remove_dir_all(data.join("state")).unwrap();
 
-        assert_opens_at_version_3(&data).await;
+        assert_opens(writer, &data).await;
     }
 }
 
 #[tokio::test]
 async fn backup_is_restored() {
-    for writer in WRITERS {
+    for writer in all_writers() {
         let directory = Directory::new();
         let plan = Plan::new(1, "formats");
 
         let _members = restore_members(&fixture(writer, "backup.db"), &plan, &directory).await;
 
-        assert_first_keys(&all_keys(&plan.storage()).await, KEYS);
+        assert_has_all_data(&plan, writer).await;
     }
+}
+
+#[tokio::test]
+async fn limit_below_version_3_is_refused_and_changes_nothing() {
+    let directory = Directory::new();
+    let data = unpack_member("f0955a3", &directory);
+    let before = fs::read(data.join("member.json")).unwrap();
+
+    let data_flag = format!("--data-dir={}", data.display());
+    let member = run(pintle(), &["storage", &data_flag, "--max-cluster-version=2"]).await;
+    let embedded_flag = format!("--embedded-storage={}", data.display());
+    let embedded = Apiserver::run(&[&embedded_flag, "--embedded-storage-max-cluster-version=2"]).await;
+
+    for ended in [member, embedded] {
+        assert!(
+            ended.code != Some(0) && ended.stderr.contains("Remove the limit on all members"),
+            "{ended:?}"
+        );
+    }
+    assert_eq!(fs::read(data.join("member.json")).unwrap(), before);
 }

@@ -1,5 +1,6 @@
 //! `PINTLE_CRASH_AT`.
 
+use crate::releases::formats;
 use crate::support::{all_keys, put};
 use futures_util::future::join_all;
 use pintle_storage::Storage;
@@ -49,7 +50,6 @@ async fn member_dies_at_the_crash_point_and_recovers() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kill_during_the_change_to_compression_loses_nothing() {
     let points = [
-        "format-recorded",
         "snapshot-written",
         "snapshot-renamed",
         "log-purge-recorded",
@@ -62,27 +62,15 @@ async fn kill_during_the_change_to_compression_loses_nothing() {
 
 async fn kill_during_conversion(crash_point: &str) {
     let directory = Directory::new();
-    let data = directory.path().join("data");
-    let plan = Plan::new(1, crash_point);
+    let data = formats::unpack_member("f0955a3", &directory);
+    let plan = Plan::new(1, "formats");
     // Longer than a block, and still long enough for a value file when it is compressed.
-    let value = |key: &str| -> String { (0..5000).map(|number| format!("{key}{}", number * 7919)).collect() };
-    let write = async |key: &str| plan.storage().txn(put(key.to_owned(), value(key))).await;
+    let value: String = (0..5000).map(|number| format!("new{}", number * 7919)).collect();
 
-    let limited = plan.start_with(0, &data, &["--max-cluster-version=2"]);
-    plan.healthy().await;
-    write("plain-in-snapshot").await.unwrap();
-    plan.ctl("defrag --purge-log").await.assert_success();
-    write("plain-in-log").await.unwrap();
-    drop(limited);
-
-    let mut acknowledged = vec!["plain-in-snapshot", "plain-in-log"];
+    let mut is_acknowledged = false;
     let converting = async {
-        while !std::fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        if write("compressed").await.is_ok() {
-            acknowledged.push("compressed");
-        }
+        plan.healthy().await;
+        is_acknowledged = plan.storage().txn(put("new", value.clone())).await.is_ok();
         let _fails_with_the_member = plan.ctl("defrag --purge-log").await;
         std::future::pending().await
     };
@@ -95,13 +83,9 @@ async fn kill_during_conversion(crash_point: &str) {
     let _member = plan.start_with(0, &data, &[]);
     plan.healthy().await;
     let found = all_keys(&plan.storage()).await;
-    for key in acknowledged {
-        let stored = found.iter().find(|stored| stored.key == key);
-        assert!(
-            stored.is_some_and(|stored| stored.bytes() == Ok(&value(key).into())),
-            "{crash_point}: {key}"
-        );
-    }
+    let (old, new) = found.split_at(formats::KEYS);
+    formats::assert_first_keys(old, formats::KEYS);
+    assert!(!is_acknowledged || new[0].bytes() == Ok(&value.into()), "{crash_point}");
 }
 
 #[tokio::test]

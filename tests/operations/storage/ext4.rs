@@ -128,7 +128,7 @@ impl Machines {
         let waited = begun.elapsed();
 
         for (index, client) in indexes.iter().zip(&clients) {
-            let stored: BTreeMap<_, _> = all_keys(client).await.into_iter().map(|found| (found.key, found.value)).collect();
+            let stored: BTreeMap<_, _> = all_keys(client).await.into_iter().map(|found| (found.key.clone(), found.bytes().unwrap().clone())).collect();
             for (key, value) in acknowledged {
                 assert!(stored.get(key.as_bytes()).is_some_and(|found| found == value), "{key} is lost on member {index}");
             }

@@ -4,6 +4,7 @@ use super::{SECOND, Simulation};
 use crate::network::Address;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use pintle_raftstore::node::Node;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -152,4 +153,9 @@ impl Script {
             self.simulation.step();
         }
     }
+}
+
+/// Whether all members have completed their first start, as far as `node` knows.
+pub(super) fn knows_clients(node: &Node) -> bool {
+    node.introduce_for_peer().members.iter().all(|member| !member.client_urls.is_empty())
 }

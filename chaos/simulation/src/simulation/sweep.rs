@@ -3,7 +3,7 @@
 //! The verdict follows from the promise, and not from what the members say about themselves: while a majority has whole
 //! directories, the cluster loses nothing and repairs itself. Otherwise it stops, and names the offline procedure.
 
-use super::script::{Moment, Script};
+use super::script::{Moment, Script, knows_clients};
 use super::{SECOND, Simulation};
 use crate::agreement::Agreement;
 use crate::damage::{Damage, Target, damage, records};
@@ -160,8 +160,8 @@ impl Sweep {
             simulation.pending.lock().jobs.clear();
         }
         self.script.await_recovery()?;
-        self.script.wait_until("the cluster version does not rise", |simulation| {
-            simulation.nodes().all(|node| node.store().cluster_version() > 2)
+        self.script.wait_until("the members do not announce themselves", |simulation| {
+            simulation.nodes().all(knows_clients)
         })?;
 
         for _ in 0..self.script.simulation.random.within(4, 16) {
@@ -302,6 +302,10 @@ impl Sweep {
 
     /// The other two members must be able to elect a leader.
     fn check_all_vote(&mut self) -> Result<(), String> {
+        self.script.wait_until("a member that has rejoined does not become a voter", |simulation| {
+            let all = [simulation.nodes().map(|node| node.identity().member).collect::<BTreeSet<u64>>()];
+            simulation.nodes().all(|node| node.voter_sets() == all)
+        })?;
         if let Some(leader) = self.script.simulation.leader()
             && self.script.simulation.running().len() > 1
         {

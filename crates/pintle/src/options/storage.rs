@@ -9,6 +9,7 @@ use crate::flags::FlagValues;
 use pintle_archive::HistoryLimits;
 use pintle_command::etcd::{EtcdServers, storage_prefix};
 use pintle_config::StoredAs;
+use pintle_raftstore::node::cluster_version_limit;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -93,9 +94,9 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
 fn max_cluster_version(flags: &FlagValues) -> Result<Option<NonZeroU32>, String> {
     const FLAG: &str = "embedded-storage-max-cluster-version";
     let version = flags.int(FLAG);
-    u32::try_from(version)
-        .map(NonZeroU32::new)
-        .map_err(|_| format!("--{FLAG}: {version} is not a cluster version"))
+    let version =
+        u32::try_from(version).map_err(|_| format!("--{FLAG}: {version} is not a cluster version"))?;
+    cluster_version_limit(version).map_err(|error| format!("--{FLAG}: {error}"))
 }
 
 /// Options of the etcd client. kube-apiserver accepts a certificate without a key; here it is an error.

@@ -14,6 +14,7 @@ use pintle_command::initial_cluster::{initial_members, listed_members};
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::log;
 use pintle_raftstore::node::MEMBER_FILE;
+use pintle_raftstore::node::cluster_version_limit;
 use pintle_raftstore::node::{Options, ResourceLimits, parse_peer_url};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Limits;
@@ -123,7 +124,7 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "BYTES", default_value_t = ResourceLimits::default().log_bytes)]
     pub(super) snapshot_log_bytes: u64,
     /// Limit of the cluster version, which keeps a downgrade possible; 0 means no limit
-    #[arg(long, value_name = "VERSION", default_value_t = 0)]
+    #[arg(long, value_name = "VERSION", default_value_t = 0, value_parser = max_cluster_version)]
     pub(super) max_cluster_version: u32,
     /// TLS certificate of the client URLs
     #[arg(long, value_name = "FILE")]
@@ -352,4 +353,11 @@ pub(super) fn switch(text: &str) -> Result<bool, &'static str> {
 fn unsigned(text: &str) -> Result<u64, &'static str> {
     let number = value::int(text).ok_or("expected a number")?;
     Ok(u64::try_from(number).unwrap_or(0))
+}
+
+/// Parses `--max-cluster-version`.
+fn max_cluster_version(text: &str) -> Result<u32, Box<dyn std::error::Error + Send + Sync>> {
+    let limit = text.parse()?;
+    cluster_version_limit(limit)?;
+    Ok(limit)
 }

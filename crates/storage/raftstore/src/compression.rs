@@ -7,18 +7,9 @@
 //! Compressed and plain data are always both readable, and may be mixed in a file, so nothing is ever converted in
 //! place. Checksums of entries and records, and hashes of the state, cover the plain bytes.
 
-use crate::crash_point::CrashPoint;
 use bytes::{Buf, Bytes};
-use parking_lot::Mutex;
 use std::cell::RefCell;
-use std::fmt;
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use zstd::zstd_safe::{CCtx, DCtx};
-
-/// Cluster version from which on data is compressed. Earlier releases can read everything that is written before.
-pub const CLUSTER_VERSION: u32 = 3;
 
 /// Maximum length of plain data. Longer data is not compressed, and a frame that claims more is damaged.
 pub(crate) const PLAIN_MAX: usize = 16 << 20;
@@ -35,72 +26,6 @@ thread_local! {
     // A new context costs more than a block does.
     static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
     static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
-}
-
-/// Whether the log and the state database of a member are compressed. It begins off, and is never turned off again.
-#[derive(Clone)]
-pub struct Compression(Arc<Switch>);
-
-struct Switch {
-    is_on: AtomicBool,
-    /// Makes earlier releases reject the data directory. They would take compressed data for damage.
-    record_format: Box<dyn Fn() -> io::Result<()> + Send + Sync>,
-    /// Whether that has failed before. Locked while it runs.
-    has_failed: Mutex<bool>,
-}
-
-impl Compression {
-    /// Creates the switch of a data directory. It turns on only after `record_format` has succeeded.
-    pub fn new(record_format: impl Fn() -> io::Result<()> + Send + Sync + 'static) -> Compression {
-        let record_format = Box::new(record_format);
-        Compression(Arc::new(Switch {
-            is_on: AtomicBool::new(false),
-            record_format,
-            has_failed: Mutex::new(false),
-        }))
-    }
-
-    /// Turns compression on if the cluster version permits it. Returns whether it is on. May block on the disk.
-    pub fn follow(&self, cluster_version: u32) -> bool {
-        if cluster_version < CLUSTER_VERSION || self.is_on() {
-            return self.is_on();
-        }
-
-        // The format is durable before the first compressed byte is written. A crash in between leaves plain data in a
-        // directory of the new format, which is valid.
-        let mut has_failed = self.0.has_failed.lock();
-        if let Err(error) = (self.0.record_format)() {
-            if !*has_failed {
-                *has_failed = true;
-                tracing::warn!(
-                    %error,
-                    "can't record the new format of the data directory; data is not compressed until then"
-                );
-            }
-            return false;
-        }
-        CrashPoint::FormatRecorded.reach();
-
-        self.0.is_on.store(true, Ordering::Release);
-        true
-    }
-
-    pub(crate) fn is_on(&self) -> bool {
-        self.0.is_on.load(Ordering::Acquire)
-    }
-}
-
-/// For data that no earlier release can open.
-impl Default for Compression {
-    fn default() -> Compression {
-        Compression::new(|| Ok(()))
-    }
-}
-
-impl fmt::Debug for Compression {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Compression").field(&self.is_on()).finish()
-    }
 }
 
 /// Compresses a sequence of inputs. While they don't shrink, as encrypted values don't, it tries ever fewer of them.
@@ -234,22 +159,5 @@ mod tests {
         }
         assert_eq!(compressor.misses, SKIPPED_MAX);
         assert!((0..=SKIPPED_MAX).any(|_| compressor.compress(&text()).is_some()));
-    }
-
-    #[test]
-    fn turns_on_only_at_its_version_and_after_the_format_is_recorded() {
-        let can_record = Arc::new(AtomicBool::new(true));
-        let record = Arc::clone(&can_record);
-        let compression = Compression::new(move || {
-            if record.load(Ordering::Relaxed) { Ok(()) } else { Err(io::ErrorKind::StorageFull.into()) }
-        });
-
-        assert!(!compression.follow(CLUSTER_VERSION - 1));
-
-        can_record.store(false, Ordering::Relaxed);
-        assert!(!compression.follow(CLUSTER_VERSION) && !compression.is_on());
-
-        can_record.store(true, Ordering::Relaxed);
-        assert!(compression.follow(CLUSTER_VERSION) && compression.is_on());
     }
 }

@@ -34,8 +34,6 @@ pub enum CrashPoint {
     DefragmentCopied,
     /// The defragmented database is in use. The old one still exists.
     DefragmentSwitched,
-    /// The data directory is marked as one that may have compressed data. This process has written none yet.
-    FormatRecorded,
     /// The leader has committed a new member. The client has no response.
     MemberAdded,
     /// An entry that changes the voters is committed, and about to be applied.
@@ -57,7 +55,7 @@ pub fn set_handler(handler: fn(CrashPoint)) {
 
 impl CrashPoint {
     /// All crash points.
-    pub const ALL: [CrashPoint; 16] = [
+    pub const ALL: [CrashPoint; 15] = [
         CrashPoint::SnapshotWritten,
         CrashPoint::SnapshotRenamed,
         CrashPoint::SnapshotPartReceived,
@@ -70,7 +68,6 @@ impl CrashPoint {
         CrashPoint::CompactionRemoving,
         CrashPoint::DefragmentCopied,
         CrashPoint::DefragmentSwitched,
-        CrashPoint::FormatRecorded,
         CrashPoint::MemberAdded,
         CrashPoint::VotersChanging,
         CrashPoint::MemberRemoved,
@@ -91,7 +88,6 @@ impl CrashPoint {
             CrashPoint::CompactionRemoving => "compaction-removing",
             CrashPoint::DefragmentCopied => "defragment-copied",
             CrashPoint::DefragmentSwitched => "defragment-switched",
-            CrashPoint::FormatRecorded => "format-recorded",
             CrashPoint::MemberAdded => "member-added",
             CrashPoint::VotersChanging => "voters-changing",
             CrashPoint::MemberRemoved => "member-removed",

@@ -15,12 +15,13 @@
 pub mod backup;
 mod call_memory;
 mod call_metrics;
-pub mod compression;
+mod compression;
 mod counted_body;
 mod counters;
 pub mod crash_point;
 pub mod disk;
 mod draining;
+mod early_formats;
 pub mod embedded;
 pub mod etcd_api;
 mod etcd_snapshot;

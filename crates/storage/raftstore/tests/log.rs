@@ -2,7 +2,6 @@
 //! detected.
 
 use bytes::Bytes;
-use pintle_raftstore::compression::{CLUSTER_VERSION, Compression};
 use pintle_raftstore::files::{Files, MemoryFiles, SystemFiles};
 use pintle_raftstore::log::{Entry, Log, LogError, OpenError, Options, Purged};
 use pintle_testkit::random::Rng;
@@ -109,13 +108,8 @@ fn a_log_has_all_acknowledged_operations_after_power_loss() {
         let files = MemoryFiles::new();
         let mut model = Model::default();
 
-        for life in 0..4 {
-            // Compression begins in one of the lives, or never.
-            let compression = Compression::default();
-            if life >= seed % 5 {
-                compression.follow(CLUSTER_VERSION);
-            }
-            let mut log = Log::open_with(Arc::new(files.clone()), SMALL, compression)
+        for _life in 0..4 {
+            let mut log = Log::open(Arc::new(files.clone()), SMALL)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             assert_eq!(Model::of(&log), model, "seed {seed}");
 
@@ -198,10 +192,8 @@ fn a_flipped_byte_in_an_acknowledged_record_is_detected() {
 /// A log without a cache that has compressed three records of 30 entries each, and those entries.
 fn compressed() -> (MemoryFiles, Log, Vec<Entry>) {
     let files = MemoryFiles::new();
-    let compression = Compression::default();
-    compression.follow(CLUSTER_VERSION);
     let options = Options { cached_bytes: 0, batch_bytes: 1 << 20, ..SMALL };
-    let mut log = Log::open_with(Arc::new(files.clone()), options, compression).unwrap();
+    let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
 
     // A record has several groups.
     let entries: Vec<Entry> =
@@ -266,8 +258,9 @@ fn record_lengths(files: &MemoryFiles) -> Vec<usize> {
 fn many_entries_share_records_of_limited_length() {
     let files = MemoryFiles::new();
     let mut log = open(&files).unwrap();
-    let entries: Vec<Entry> = (0..200u8)
-        .map(|n| Entry { index: n.into(), payload: Bytes::from(vec![n; if n == 7 { 9000 } else { 700 }]) })
+    let mut rng = Rng::new(1);
+    let entries: Vec<Entry> = (0..200)
+        .map(|index| Entry { index, payload: rng.bytes(if index == 7 { 9000 } else { 700 }) })
         .collect();
 
     let (sender, receiver) = sync_channel(2);
@@ -348,25 +341,35 @@ fn misleading_values() -> Vec<Vec<u8>> {
         .to_vec()
 }
 
+/// Creates a log whose entry 2 has this value as it is. After two entries that don't shrink, it is not compressed.
+fn with_plain_value(files: &MemoryFiles, options: Options, value: Vec<u8>) -> Log {
+    let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
+    for index in 0..2 {
+        append(&mut log, Entry { index, payload: Rng::new(1).bytes(5000) }).unwrap();
+    }
+
+    let length = value.len();
+    append(&mut log, Entry { index: 2, payload: value.into() }).unwrap();
+    assert!(record_lengths(files).last().is_some_and(|last| *last > length), "the value is compressed");
+    log
+}
+
 #[test]
 fn an_incomplete_record_is_dropped_regardless_of_its_value() {
     for (case, value) in misleading_values().into_iter().enumerate() {
         let files = MemoryFiles::new();
         let options = Options { segment_bytes: 20 << 20, ..SMALL };
-        let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
-        append(&mut log, Entry { index: 0, payload: Bytes::from_static(b"first") }).unwrap();
-        append(&mut log, Entry { index: 1, payload: value.into() }).unwrap();
-        drop(log);
+        drop(with_plain_value(&files, options, value));
 
         let name = &files.list().unwrap()[0];
         let end: usize = record_lengths(&files).iter().sum();
         files.open(name).unwrap().write_at(&[0; 4096], end as u64 - 4096).unwrap();
 
         let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
-        assert_eq!(log.range(), Some((0, 0)), "value {case}");
-        append(&mut log, Entry { index: 1, payload: Bytes::from_static(b"second") }).unwrap();
+        assert_eq!(log.range(), Some((0, 1)), "value {case}");
+        append(&mut log, Entry { index: 2, payload: Bytes::from_static(b"second") }).unwrap();
         drop(log);
-        assert_eq!(Log::open(Arc::new(files), options).unwrap().range(), Some((0, 1)), "value {case}");
+        assert_eq!(Log::open(Arc::new(files), options).unwrap().range(), Some((0, 2)), "value {case}");
     }
 }
 
@@ -375,14 +378,14 @@ fn a_damaged_record_is_detected_regardless_of_its_value() {
     for (case, value) in misleading_values().into_iter().enumerate() {
         let files = MemoryFiles::new();
         let options = Options { segment_bytes: 20 << 20, ..SMALL };
-        let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
         let middle = value.len() / 2;
-        append(&mut log, Entry { index: 0, payload: value.into() }).unwrap();
-        append(&mut log, Entry { index: 1, payload: Bytes::from_static(b"acknowledged") }).unwrap();
+        let mut log = with_plain_value(&files, options, value);
+        let lengths = record_lengths(&files);
+        let record_start: usize = lengths[..lengths.len() - 1].iter().sum();
+        append(&mut log, Entry { index: 3, payload: Bytes::from_static(b"acknowledged") }).unwrap();
         drop(log);
 
         let name = files.list().unwrap().remove(0);
-        let record_start = record_lengths(&files)[0];
         // Damage its length, then its value.
         for flipped in [record_start + 1, record_start + middle] {
             files.flip(&name, flipped);

@@ -112,7 +112,8 @@ fn delete_first(files: &MemoryFiles, count: usize) {
 }
 
 fn write(files: &MemoryFiles, name: &str, bytes: &[u8]) {
-    files.create(name, 0).and_then(|file| file.write_at(bytes, 0)).expect(INFALLIBLE);
+    let file = files.create(name, 0).expect(INFALLIBLE);
+    file.write_at(bytes, 0).and_then(|()| file.sync()).and_then(|()| files.sync()).expect(INFALLIBLE);
 }
 
 /// The names of the files that a member may still read.

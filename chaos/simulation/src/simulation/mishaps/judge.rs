@@ -4,6 +4,7 @@ use super::{Cluster, Mishaps, Round, directories};
 use crate::agreement::Agreement;
 use crate::network::Address;
 use crate::simulation::SECOND;
+use crate::simulation::script::knows_clients;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_fakedisk::Disk;
@@ -248,11 +249,6 @@ impl Mishaps {
     fn now(&self) -> u64 {
         self.script.simulation.net.now()
     }
-}
-
-/// Whether all members have completed their first start, as far as `node` knows.
-fn knows_clients(node: &Node) -> bool {
-    node.introduce_for_peer().members.iter().all(|member| !member.client_urls.is_empty())
 }
 
 fn all_keys() -> RangeRequest {

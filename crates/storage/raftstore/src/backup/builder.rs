@@ -7,6 +7,7 @@ use super::BackupError;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::records::StateMetadata;
 use crate::snapshots::{SnapshotError, SnapshotHeader, SnapshotWriter};
+use crate::state_machine::CLUSTER_VERSION_MIN;
 use crate::state_machine::auth::Rights;
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
@@ -122,11 +123,11 @@ impl BackupBuilder {
     }
 }
 
-/// Metadata of a state that comes from etcd or from an archive. It has the lowest possible cluster version, which the
-/// new cluster raises itself.
+/// Metadata of a state that comes from etcd or from an archive. It has the lowest possible cluster version.
 pub(crate) fn initial_metadata(revision: u64, users: AuthState) -> StateMetadata {
     let rights = Arc::new(Rights::new(users));
-    let cluster_version = if rights.encoded().is_empty() { 0 } else { Rights::CLUSTER_VERSION };
+    let cluster_version =
+        if rights.encoded().is_empty() { CLUSTER_VERSION_MIN } else { Rights::CLUSTER_VERSION };
     StateMetadata { applied: None, revision, compacted: revision, cluster_version, membership: None, rights }
 }
 

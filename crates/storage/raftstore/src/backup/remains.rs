@@ -3,7 +3,6 @@
 
 use super::stopped_dir::{self, StoppedDataDir};
 use super::{BackupError, Progress, add_hash};
-use crate::compression::Compression;
 use crate::files::permissions::file_options;
 use crate::log::{self, EntryId};
 use crate::node::recovery::inspection::{Flaw, FoundFiles, unreadable_log};
@@ -143,7 +142,6 @@ pub(super) fn read_files(data_dir: &Arc<dyn DataDir>, member_file: &MemberFile) 
         volume: data_dir.volume(CACHE_BYTES)?,
         snapshots: data_dir.snapshot_files()?,
         memory_limits: MemoryLimits::default(),
-        compression: Compression::default(),
     };
     let files = FoundFiles::read(data_dir, &member_file.contents(), log::Options::default(), options)?;
     files.state.system_error().map_or(Ok(files), |error| Err(StartError::StateUnavailable(error)))

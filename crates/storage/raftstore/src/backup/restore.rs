@@ -7,7 +7,6 @@
 
 use super::backup_file::{BackupFile, damaged};
 use super::{AuthSummary, BackupError, Progress, Stage};
-use crate::compression;
 use crate::files::permissions;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
@@ -182,11 +181,6 @@ impl NewMember {
         let member_file = MemberFile::open(data_dir)?;
         member_file.write_identity(&self.restored.identity, State::Member)?;
         data_dir.guard_against_etcd();
-
-        // The format is recorded before the first compressed byte is written.
-        if self.header.metadata.cluster_version >= compression::CLUSTER_VERSION {
-            member_file.record_compression()?;
-        }
 
         self.write_snapshot(data_dir, progress)?;
         Ok(self.restored)

@@ -78,7 +78,7 @@ impl DiskError {
 pub struct Batch {
     /// Keys with their new values, or `None` for removed ones, in order.
     pub changes: Vec<(Vec<u8>, Option<Vec<u8>>)>,
-    /// Whether large values may be stored in files of their own, which releases before cluster version 3 can't read.
+    /// Whether large values may be stored in files of their own.
     pub separates_values: bool,
     /// Whether a start ignores the disk until a later batch is written. A power loss may then damage this one.
     pub is_provisional: bool,

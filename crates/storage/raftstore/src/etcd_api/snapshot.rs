@@ -185,7 +185,6 @@ impl SnapshotStream {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compression::Compression;
     use crate::disk::MemoryVolume;
     use crate::files::MemoryFiles;
     use crate::log::EntryId;
@@ -209,12 +208,12 @@ mod tests {
             volume: Arc::new(MemoryVolume::new()),
             snapshots: Arc::new(MemoryFiles::new()),
             memory_limits: MemoryLimits::default(),
-            compression: Compression::default(),
         };
         let store = Store::open(options).unwrap();
+        let mut rng = pintle_testkit::random::Rng::new(1);
         for index in 0..PUTS {
             let key = (index % (PUTS / 2)).to_string().into();
-            let put = PutRequest { key, value: vec![1; BLOB_BYTES].into(), ..PutRequest::default() };
+            let put = PutRequest { key, value: rng.bytes(BLOB_BYTES), ..PutRequest::default() };
             let success = vec![RequestOp { request: Some(Request::RequestPut(put)) }];
             apply(&store, index, Body::Txn(TxnRequest { success, ..TxnRequest::default() }));
         }

@@ -63,7 +63,7 @@ fn reads_back_all_written_records() {
 
         let (header, found) = read(&bytes).unwrap();
         assert_eq!((header.metadata.revision, header.metadata.compacted), (9000, 9000));
-        assert_eq!(header.metadata.cluster_version, 0);
+        assert_eq!(header.metadata.cluster_version, 3);
         assert_eq!(header.leases, leases());
         assert!(found == records, "{count} records");
     }

@@ -80,12 +80,6 @@ pub struct Checkpoint {
     pub remaining_millis: u64,
 }
 
-impl Checkpoint {
-    /// Cluster version from which on leases have checkpoints. Snapshots and state databases of an earlier one contain
-    /// none, so that members of the previous release can read them.
-    pub const CLUSTER_VERSION: u32 = 2;
-}
-
 impl LeaseRecord {
     /// A new lease.
     pub fn new(id: i64, ttl: i64) -> LeaseRecord {

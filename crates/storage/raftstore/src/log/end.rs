@@ -164,7 +164,6 @@ pub(super) fn written_len(mut bytes: &[u8]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compression::Compression;
     use crate::files::{Files, MemoryFiles, SystemFiles};
     use crate::log::{Entry, Log, Options, WITNESS_FILE, WitnessLocation, segment};
     use std::sync::Arc;
@@ -180,7 +179,7 @@ mod tests {
     /// Returns whether the entry was acknowledged.
     fn append(log: &mut Log, index: u64, bytes: usize) -> bool {
         let (sender, outcome) = std::sync::mpsc::sync_channel(1);
-        let entry = Entry { index, payload: vec![1; bytes].into() };
+        let entry = Entry { index, payload: pintle_testkit::random::Rng::new(1).bytes(bytes) };
         log.append(vec![entry], Box::new(move |outcome| sender.send(outcome.is_ok()).unwrap()));
         outcome.recv().unwrap()
     }
@@ -197,7 +196,7 @@ mod tests {
         fn new() -> LastWrite {
             let segments = MemoryFiles::new();
             let witness = MemoryFiles::new();
-            let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
+            let mut log = read(segments.clone(), witness.clone()).open(None).unwrap();
             assert!(append(&mut log, 0, 700) && append(&mut log, 1, 700));
             let before = segments.bytes(&segment::name(1));
             let witness_before = witness.after_exit();
@@ -260,7 +259,7 @@ mod tests {
     fn records_that_are_zeroed_together_with_the_marker_are_damage_after_a_power_loss() {
         let segments = MemoryFiles::new();
         let witness = MemoryFiles::new();
-        let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
+        let mut log = read(segments.clone(), witness.clone()).open(None).unwrap();
         assert!((0..13).all(|index| append(&mut log, index, 1100)));
 
         let segments = segments.after_power_loss(|| false);
@@ -274,7 +273,7 @@ mod tests {
     fn a_segment_that_is_newer_than_the_witness_is_damage() {
         let segments = MemoryFiles::new();
         let witness = MemoryFiles::new();
-        let mut log = read(segments.clone(), witness.clone()).open(None, Compression::default()).unwrap();
+        let mut log = read(segments.clone(), witness.clone()).open(None).unwrap();
         assert!(append(&mut log, 0, 100));
         let earlier = witness.bytes(WITNESS_FILE);
         assert!(append(&mut log, 1, SEGMENT_BYTES));
@@ -290,7 +289,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let witness = MemoryFiles::new();
         let found = read(SystemFiles::existing(directory.path()), witness.clone());
-        let mut log = found.open(None, Compression::default()).unwrap();
+        let mut log = found.open(None).unwrap();
 
         assert!(append(&mut log, 0, 100));
         directory.close().unwrap();

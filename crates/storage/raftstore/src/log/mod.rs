@@ -39,7 +39,6 @@ pub use scrub::{ScrubPosition, Scrubbed, Scrubber};
 pub use synced::SyncedEntries;
 pub use witness::WITNESS_FILE;
 
-use crate::compression::Compression;
 use crate::files::{File, Files, Inode};
 use bytes::Bytes;
 use index::Index;
@@ -193,25 +192,13 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens the log in `files`, or creates it, and starts the writer. It has no witness, and new entries are not
-    /// compressed. A member opens its log with [`FoundLog`].
+    /// Opens the log in `files`, or creates it, and starts the writer. It has no witness. A member opens its log
+    /// with [`FoundLog`].
     ///
     /// # Errors
     /// [`OpenError`]; no intact record was changed.
     pub fn open(files: Arc<dyn Files>, options: Options) -> Result<Log, OpenError> {
-        Log::open_with(files, options, Compression::default())
-    }
-
-    /// As [`Log::open`], but new entries are compressed while `compression` is on.
-    ///
-    /// # Errors
-    /// [`OpenError`]; no intact record was changed.
-    pub fn open_with(
-        files: Arc<dyn Files>,
-        options: Options,
-        compression: Compression,
-    ) -> Result<Log, OpenError> {
-        FoundLog::read(files, None, options)?.open(None, compression)
+        FoundLog::read(files, None, options)?.open(None)
     }
 
     /// Verifies the files of this log.

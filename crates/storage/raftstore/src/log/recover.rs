@@ -12,7 +12,6 @@ use super::segment::{self, OpenSegment, SEAL, Segments};
 use super::witness::{WITNESS_FILE, Witness, WitnessFile};
 use super::writer::Writer;
 use super::{HardState, Log, OpenError, Rotation, Scrubber};
-use crate::compression::Compression;
 use crate::files::Files;
 use crate::histograms::LOG_SYNC;
 use bytes::Bytes;
@@ -27,12 +26,12 @@ const REPLACEMENT: &str = "replacement.unfinished";
 pub(super) const SET_ASIDE: &str = ".damaged";
 
 impl FoundLog {
-    /// Makes the content durable, erases an incomplete record at the end, and starts the writer. New entries are
-    /// compressed while `compression` is on. `vote` is the latest of the [votes](Self::votes), which the witness keeps.
+    /// Makes the content durable, erases an incomplete record at the end, and starts the writer. `vote` is the
+    /// latest of the [votes](Self::votes), which the witness keeps.
     ///
     /// # Errors
     /// [`OpenError`]; no intact record was changed.
-    pub fn open(self, vote: Option<Bytes>, compression: Compression) -> Result<Log, OpenError> {
+    pub fn open(self, vote: Option<Bytes>) -> Result<Log, OpenError> {
         if let Some(damage) = self.damage.first() {
             return Err(OpenError::Damaged(*damage));
         }
@@ -83,7 +82,7 @@ impl FoundLog {
 
         let index = Arc::clone(&reader.index);
         let scrubber = Scrubber { files: Arc::clone(&files), rotation: Arc::clone(&rotation), witness };
-        let writer = Writer::start(files, options, Arc::clone(&index), segments, compression);
+        let writer = Writer::start(files, options, Arc::clone(&index), segments);
         Ok(Log { index, reader, rotation, scrubber, writer })
     }
 

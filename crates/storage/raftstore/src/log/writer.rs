@@ -5,7 +5,7 @@ use super::format::{RecordBuilder, RecordKind};
 use super::index::{Index, Position};
 use super::segment::Segments;
 use super::{Backlog, Callback, Entry, HardState, LogError, LogSize, Options, Purged, SyncedEntries};
-use crate::compression::{Compression, Compressor};
+use crate::compression::Compressor;
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
 use crate::files::Files;
@@ -74,7 +74,6 @@ impl Writer {
         options: Options,
         index: Arc<RwLock<Index>>,
         segments: Segments,
-        compression: Compression,
     ) -> Writer {
         let (commands, waiting) = sync_channel(options.queue);
         let size = Arc::clone(&segments.size);
@@ -90,7 +89,6 @@ impl Writer {
             durable,
             committed: None,
             failed: None,
-            compression,
             compressor: Compressor::default(),
             backlog: Arc::clone(&backlog),
             synced: Arc::clone(&synced),
@@ -220,7 +218,6 @@ struct WriterState {
     /// Committed entry id that is written with the next record.
     committed: Option<Bytes>,
     failed: Option<Arc<io::Error>>,
-    compression: Compression,
     compressor: Compressor,
     backlog: Arc<Backlog>,
     synced: Arc<SyncedEntries>,
@@ -355,7 +352,6 @@ impl WriterState {
     /// Compresses the entries at the end of the record.
     fn end_group(&mut self, batch: &mut Batch) {
         if let Some(start) = batch.group.take()
-            && self.compression.is_on()
             && batch.record.len() - start.offset >= GROUP_BYTES_MIN
             && let Some(offset) = batch.record.compress(start.offset, &mut self.compressor)
         {

@@ -33,9 +33,7 @@ pub const MEMBER_COPY: &str = "member.copy";
 /// Name of either while it is written.
 pub(crate) const MEMBER_UNFINISHED: &str = "member.json.new";
 
-/// Format of a directory that all releases can open.
-const FORMAT_PLAIN: u32 = 1;
-/// Format of a directory that may have compressed data.
+/// Format of a directory that may have compressed data. Release 0.1.0 wrote format 1, and rejects this one.
 const FORMAT_COMPRESSED: u32 = 2;
 /// The field with the checksum of all other fields.
 const CHECKSUM: &str = "checksum";
@@ -150,7 +148,7 @@ pub(crate) struct RecordedPeers {
 
 impl MemberJson {
     pub(crate) fn set_identity(&mut self, identity: &Identity) {
-        self.format = self.format.max(FORMAT_PLAIN);
+        self.format = FORMAT_COMPRESSED;
         self.cluster = format!("{:x}", identity.cluster);
         self.member = format!("{:x}", identity.member);
         self.token.clone_from(&identity.token);
@@ -177,7 +175,9 @@ impl MemberJson {
             return Err("its checksum is wrong".to_owned());
         }
 
-        let contents: MemberJson = serde_json::from_value(fields).map_err(|error| error.to_string())?;
+        let mut contents: MemberJson = serde_json::from_value(fields).map_err(|error| error.to_string())?;
+        // Every start writes the file, and then compressed data.
+        contents.format = contents.format.max(FORMAT_COMPRESSED);
         if contents.identity().is_none() {
             return Err("an ID is not a hexadecimal number".to_owned());
         }
@@ -346,11 +346,6 @@ impl MemberFile {
         })
     }
 
-    /// Records durably that the directory may have compressed data. Earlier releases then reject it.
-    pub(crate) fn record_compression(&self) -> Result<(), DataDirError> {
-        self.change(|contents| contents.format = FORMAT_COMPRESSED)
-    }
-
     /// Changes the content durably. Needs no disk space if the change has no effect. Blocks.
     pub(crate) fn change(&self, change: impl FnOnce(&mut MemberJson)) -> Result<(), DataDirError> {
         let _writing = self.writing.lock();
@@ -453,7 +448,6 @@ mod tests {
         assert_eq!((read(&files).identity(), read(&files).state()), (None, State::New));
 
         let files = written();
-        read(&files).record_compression().unwrap();
         for state in [
             State::New,
             State::Member,

@@ -136,6 +136,8 @@ impl Node {
 
         // The leader takes client URLs as the sign of a completed first start, so this member catches up first.
         self.linearize().await?;
+        // First, because nothing is repeated once the announcement is known.
+        self.inner.log_min_version().await?;
         self.inner.update(id, &announced, MemberPart::Attributes).await
     }
 

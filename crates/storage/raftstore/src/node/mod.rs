@@ -62,7 +62,9 @@ pub use repairs::Part;
 pub use restore_guard::RestoreFault;
 pub use start::{Options, ResourceLimits, StartError};
 pub use telemetry::{METRIC_LABELS, describe};
-pub use versions::{CLUSTER_VERSION_MAX, CLUSTER_VERSION_WITHOUT_USERS, ETCD_VERSION};
+pub use versions::{
+    CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN, ETCD_VERSION, VersionTooOld, cluster_version_limit,
+};
 
 use crate::executor;
 use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};

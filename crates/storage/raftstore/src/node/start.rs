@@ -78,7 +78,8 @@ pub struct ResourceLimits {
     pub scrub_rest: Duration,
     /// Time by which an election may prolong a lease. After this time, the leader commits how much of its TTL remains.
     pub lease_checkpoint_interval: Duration,
-    /// Holds the cluster version back: it does not rise above this one. `None`: no limit.
+    /// Holds the cluster version back: it does not rise above this one. `None`: no limit. See
+    /// [`cluster_version_limit`](super::cluster_version_limit).
     pub max_cluster_version: Option<NonZeroU32>,
 }
 
@@ -326,7 +327,6 @@ impl Node {
         node.run(members::complete_changes(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));
         node.run(super::first_revision::log_after_restore(Arc::clone(&inner)));
-        node.run(versions::raise(Arc::clone(&inner)));
         node.run(telemetry::measure_round_trips(Arc::clone(&inner)));
         node.run(integrity::compare_states(inner));
         Ok(node)

@@ -1,24 +1,18 @@
-//! Cluster version: the newest version that all members support. The leader raises it when the last member supports a
-//! newer one, and commands that need it are proposed only after that. So members of two versions can run in one
-//! cluster, and an older one never receives unknown commands.
+//! Cluster version: the formats and commands that all members support. A cluster begins at version 3. It goes to version 4
+//! with its first user, if all members have announced that they agree. So a member never receives unknown commands.
 //!
 //! A member that holds the version back announces an older one than it supports. So leaders of every release obey it.
 
 use super::start::StartError;
 use super::{Inner, Node, NodeError, Result};
-use crate::key_index::Checkpoint;
 use crate::state_machine::auth::{AuthError, Rights};
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::command::ClusterVersion;
 use pintle_wire::pintle::command::command::Command;
 use std::num::NonZeroU32;
-use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::state_machine::CLUSTER_VERSION_MAX;
-
-/// Newest version to which a cluster rises by itself. So a cluster without users can go back to an earlier release.
-pub const CLUSTER_VERSION_WITHOUT_USERS: u32 = Rights::CLUSTER_VERSION - 1;
+pub use crate::state_machine::{CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN};
 
 /// Time for which the first change of users waits for the members of a new cluster to announce their versions.
 const ANNOUNCEMENT_WAIT: Duration = Duration::from_secs(3);
@@ -26,8 +20,28 @@ const ANNOUNCEMENT_WAIT: Duration = Duration::from_secs(3);
 /// Version of etcd whose API a member serves. Clients use it to choose the features that they may request.
 pub const ETCD_VERSION: &str = "3.6.5";
 
-/// Interval between the leader's checks whether the version can be raised.
-const TICK: Duration = Duration::from_secs(1);
+/// Interval between checks whether all members have announced their versions.
+const ANNOUNCEMENT_POLL: Duration = Duration::from_millis(50);
+
+/// A limit below [`CLUSTER_VERSION_MIN`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "this release does not write cluster version {0}. Remove the limit on all members, or set it to \
+     {CLUSTER_VERSION_MIN}. They keep all their data, but release 0.1.0 can't read it afterwards"
+)]
+pub struct VersionTooOld(u32);
+
+/// Checks the value of `--max-cluster-version`, where 0 means no limit.
+///
+/// # Errors
+/// [`VersionTooOld`].
+pub fn cluster_version_limit(limit: u32) -> std::result::Result<Option<NonZeroU32>, VersionTooOld> {
+    if (1..CLUSTER_VERSION_MIN).contains(&limit) {
+        Err(VersionTooOld(limit))
+    } else {
+        Ok(NonZeroU32::new(limit))
+    }
+}
 
 /// Rejects a start if the cluster version is newer than this member supports. Reports a `limit` that applies.
 ///
@@ -58,28 +72,6 @@ pub(super) fn check(cluster: u32, limit: Option<NonZeroU32>) -> std::result::Res
     Ok(())
 }
 
-/// Raises the cluster version to what all members support, while this member is the leader.
-pub(super) async fn raise(inner: Arc<Inner>) {
-    loop {
-        inner.next_tick(TICK).await;
-        if !inner.consensus.leadership().is_leader {
-            continue;
-        }
-
-        let version = inner.supported_version().min(CLUSTER_VERSION_WITHOUT_USERS);
-        if version > inner.store.cluster_version() {
-            match inner.propose(Command::ClusterVersion(ClusterVersion { version }), None).await {
-                Ok(_) => {
-                    tracing::info!(version, "all members support this cluster version; it is in use now")
-                }
-                Err(error) => {
-                    tracing::debug!(%error, version, "can't raise the cluster version; trying again")
-                }
-            }
-        }
-    }
-}
-
 /// Returns the cluster version that a command needs.
 fn needed(command: &Command) -> u32 {
     match command {
@@ -88,8 +80,8 @@ fn needed(command: &Command) -> u32 {
         | Command::LeaseGrant(_)
         | Command::LeaseRevoke(_)
         | Command::FirstRevision(_)
-        | Command::ClusterVersion(_) => 0,
-        Command::LeaseCheckpoint(_) => Checkpoint::CLUSTER_VERSION,
+        | Command::LeaseCheckpoint(_)
+        | Command::ClusterVersion(_) => CLUSTER_VERSION_MIN,
         Command::AuthChange(_) | Command::Login(_) => Rights::CLUSTER_VERSION,
     }
 }
@@ -114,12 +106,20 @@ impl Inner {
         supported.min().unwrap_or_default().min(self.max_cluster_version())
     }
 
+    /// Logs the version at which this release begins. A member of release 0.4 begins at 0 and learns the version only
+    /// from the log. Below version 2 it can't store checkpoints of leases.
+    pub(super) async fn log_min_version(&self) -> Result<()> {
+        self.propose(Command::ClusterVersion(ClusterVersion { version: CLUSTER_VERSION_MIN }), None)
+            .await
+            .map(drop)
+    }
+
     /// Raises the cluster version to the first one with users, if all members agree to it.
     pub(super) async fn raise_version_for_rights(&self) -> Result<()> {
         let version = Rights::CLUSTER_VERSION;
         let supported = async {
             while self.supported_version() < version {
-                tokio::time::sleep(TICK / 20).await;
+                tokio::time::sleep(ANNOUNCEMENT_POLL).await;
             }
         };
         tokio::time::timeout(ANNOUNCEMENT_WAIT, supported).await.map_err(|_| AuthError::VersionHeldBack)?;

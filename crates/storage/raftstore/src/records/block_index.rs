@@ -105,17 +105,16 @@ pub(super) struct BlockPacker {
     pub(super) bytes: usize,
     /// The block that is being filled.
     pub(super) open: Option<Block>,
-    compressor: Option<Compressor>,
+    compressor: Compressor,
     /// Whether a long block has not shrunk enough. The next ones would be compressed twice, too.
     has_split: bool,
 }
 
 impl BlockPacker {
     /// Begins an empty batch.
-    pub(super) fn new(compresses: bool) -> BlockPacker {
-        let compressor = if compresses { Some(Compressor::default()) } else { None };
-        // Compression and value files need the same cluster version.
-        let batch = Batch { separates_values: compresses, ..Batch::default() };
+    pub(super) fn new() -> BlockPacker {
+        let batch = Batch { separates_values: true, ..Batch::default() };
+        let compressor = Compressor::default();
         BlockPacker { batch, blocks: Vec::new(), bytes: 0, open: None, compressor, has_split: false }
     }
 
@@ -124,7 +123,7 @@ impl BlockPacker {
         let at = record.version.at;
         set_checksum.add(metadata::record_hash(at));
 
-        let is_compressible = !self.has_split && self.compressor.is_some_and(Compressor::expects_gain);
+        let is_compressible = !self.has_split && self.compressor.expects_gain();
         let limit = if is_compressible { COMPRESSIBLE_BLOCK_BYTES } else { BLOCK_BYTES };
         if self.open.as_ref().is_some_and(|block| block.is_full_for(record.encoded_len(), limit)) {
             self.close();
@@ -144,7 +143,7 @@ impl BlockPacker {
     pub(super) fn put(&mut self, block: Block) {
         let Block { first, last, count, .. } = block;
         let bytes = block.bytes();
-        let compressed = self.compressor.as_mut().and_then(|compressor| compressor.compress(block.content()));
+        let compressed = self.compressor.compress(block.content());
 
         // A block of several records must be one piece. It is replaced when records are removed, and a reader could
         // see pieces from before and after that.
@@ -176,8 +175,8 @@ mod tests {
     const RECORDS: u64 = 300;
 
     /// The blocks of records of about 1 KB, of which `is_random` selects those that can't be compressed.
-    fn blocks(compresses: bool, is_random: impl Fn(u64) -> bool) -> Vec<(ChangeId, BlockEntry)> {
-        let mut packer = BlockPacker::new(compresses);
+    fn blocks(is_random: impl Fn(u64) -> bool) -> Vec<(ChangeId, BlockEntry)> {
+        let mut packer = BlockPacker::new();
         for revision in 1..=RECORDS {
             let word = |number| if is_random(revision) { mix(revision, number) } else { 0 };
             let value = (0..64).flat_map(|number| word(number).to_le_bytes()).collect();
@@ -190,13 +189,12 @@ mod tests {
 
     #[test]
     fn blocks_are_longer_only_if_they_still_are_one_piece() {
-        let plain = blocks(false, |_| false);
-        let compressed = blocks(true, |_| false);
-        assert!(3 * compressed.len() < plain.len(), "{} blocks, not {}", compressed.len(), plain.len());
+        let compressed = blocks(|_| false);
+        let random = blocks(|_| true);
+        assert!(3 * compressed.len() < random.len(), "{} blocks, not {}", compressed.len(), random.len());
 
-        let random = blocks(true, |_| true);
-        let mostly_random = blocks(true, |revision| revision % 4 != 0);
-        for blocks in [plain, compressed, random, mostly_random] {
+        let mostly_random = blocks(|revision| revision % 4 != 0);
+        for blocks in [compressed, random, mostly_random] {
             let mut next = 1;
             for (first, entry) in blocks {
                 assert_eq!((first.revision, entry.keys(first).count()), (next, 1));

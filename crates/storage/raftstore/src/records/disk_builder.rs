@@ -6,7 +6,6 @@ use super::block_index::{BlockIndex, BlockPacker};
 use super::lease_set::LeaseChecksums;
 use super::metadata::{DiskMetadata, SetChecksum, StateMetadata};
 use super::{RecordLimits, Records};
-use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{Batch, Disk, DiskError};
 use crate::key_index::{LeaseRecord, Record};
@@ -22,14 +21,13 @@ pub(crate) struct DiskBuilder {
     packer: BlockPacker,
     block_index: BlockIndex,
     records: SetChecksum,
-    compression: Compression,
     /// Whether each batch is flushed, so that a sync of the log never waits behind more than one.
     flushes_batches: bool,
 }
 
 impl DiskBuilder {
     /// Starts with an empty disk.
-    pub(crate) fn new(disk: Arc<dyn Disk>, compression: Compression) -> Result<DiskBuilder, DiskError> {
+    pub(crate) fn new(disk: Arc<dyn Disk>) -> Result<DiskBuilder, DiskError> {
         // This key tells a start that the metadata is not written yet, rather than lost.
         let mut batch = Batch::default();
         batch.put(UNFINISHED_KEY.to_vec(), vec![1]);
@@ -37,10 +35,9 @@ impl DiskBuilder {
 
         Ok(DiskBuilder {
             disk,
-            packer: BlockPacker::new(compression.is_on()),
+            packer: BlockPacker::new(),
             block_index: BlockIndex::default(),
             records: SetChecksum::default(),
-            compression,
             flushes_batches: true,
         })
     }
@@ -112,7 +109,7 @@ impl DiskBuilder {
         self.packer.batch.remove(UNFINISHED_KEY.to_vec());
         self.write()?;
 
-        Ok(Records::start(self.disk, self.block_index, meta, limits, counters, self.compression))
+        Ok(Records::start(self.disk, self.block_index, meta, limits, counters))
     }
 
     fn write_provisional(&mut self) -> Result<(), DiskError> {
@@ -121,7 +118,7 @@ impl DiskBuilder {
     }
 
     fn write(&mut self) -> Result<(), DiskError> {
-        let packer = std::mem::replace(&mut self.packer, BlockPacker::new(self.compression.is_on()));
+        let packer = std::mem::replace(&mut self.packer, BlockPacker::new());
         self.disk.write(packer.batch)?;
 
         for (first, entry) in packer.blocks {
@@ -143,7 +140,7 @@ mod tests {
     /// Number of keys that are durable after a few batches were added.
     fn flushed_keys(stops_flushing: bool) -> usize {
         let disk = MemoryDisk::default();
-        let mut builder = DiskBuilder::new(Arc::new(disk.clone()), Compression::default()).unwrap();
+        let mut builder = DiskBuilder::new(Arc::new(disk.clone())).unwrap();
         if stops_flushing {
             builder.stop_flushing_batches();
         }

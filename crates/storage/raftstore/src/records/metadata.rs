@@ -4,15 +4,17 @@
 //! ```text
 //! format u32 | applied: 1 or 0 for none u8, term u64, index u64 | revision u64 | compacted u64 | cluster version u32
 //! | membership: entry as above, then length u32 (all ones for none), bytes
-//! disk: metadata | records: count u64, sum u128 | leases: the same | from cluster version 2 on, checkpoints: the same
+//! disk: metadata | records: count u64, sum u128 | leases: the same | checkpoints: the same
 //! | from cluster version 4 on, crc32c of the rights u32 | crc32c u32
 //! ```
 //!
 //! The rights (users, roles and tenants) are large and rarely change, so they have a key of their own in the database.
 
 use super::lease_set::LeaseChecksums;
-use crate::key_index::{ChangeId, Checkpoint};
+use crate::early_formats;
+use crate::key_index::ChangeId;
 use crate::log::EntryId;
+use crate::state_machine::CLUSTER_VERSION_MIN;
 use crate::state_machine::auth::Rights;
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 use std::sync::Arc;
@@ -42,11 +44,6 @@ pub(super) struct DiskMetadata {
 }
 
 impl StateMetadata {
-    /// Whether leases may have checkpoints.
-    pub(crate) fn has_checkpoints(&self) -> bool {
-        self.cluster_version >= Checkpoint::CLUSTER_VERSION
-    }
-
     /// Whether there may be users, roles and tenants.
     pub(crate) fn has_rights(&self) -> bool {
         self.cluster_version >= Rights::CLUSTER_VERSION
@@ -54,6 +51,7 @@ impl StateMetadata {
 
     pub(crate) fn encode(&self, into: &mut Vec<u8>) {
         assert!(self.has_rights() || self.rights.encoded().is_empty(), "the users would not be stored");
+        assert!(self.cluster_version >= CLUSTER_VERSION_MIN, "early formats are only read");
         put_entry_id(into, self.applied);
         into.put_u64_le(self.revision);
         into.put_u64_le(self.compacted);
@@ -114,9 +112,7 @@ impl DiskMetadata {
         };
         put(&self.records);
         put(&self.leases.leases);
-        if self.metadata.has_checkpoints() {
-            put(&self.leases.checkpoints);
-        }
+        put(&self.leases.checkpoints);
         if self.metadata.has_rights() {
             bytes.put_u32_le(crc32c::crc32c(self.metadata.rights.encoded()));
         }
@@ -152,12 +148,11 @@ impl DiskMetadata {
     }
 
     fn decode_content(content: &mut Bytes) -> Result<DiskMetadata, TryGetError> {
-        let metadata = StateMetadata::decode(content)?;
-        let mut set_checksum =
-            || Ok(SetChecksum { count: content.try_get_u64_le()?, sum: content.try_get_u128_le()? });
-        let records = set_checksum()?;
-        let leases = set_checksum()?;
-        let checkpoints = if metadata.has_checkpoints() { set_checksum()? } else { SetChecksum::default() };
+        let mut metadata = StateMetadata::decode(content)?;
+        let records = SetChecksum::decode(content)?;
+        let leases = SetChecksum::decode(content)?;
+        early_formats::raise(&mut metadata, content, SetChecksum::LENGTH);
+        let checkpoints = SetChecksum::decode(content)?;
         Ok(DiskMetadata { metadata, records, leases: LeaseChecksums { leases, checkpoints } })
     }
 }
@@ -186,6 +181,13 @@ pub(crate) struct SetChecksum {
 }
 
 impl SetChecksum {
+    /// Its encoded length in bytes.
+    const LENGTH: usize = 8 + 16;
+
+    fn decode(from: &mut Bytes) -> Result<SetChecksum, TryGetError> {
+        Ok(SetChecksum { count: from.try_get_u64_le()?, sum: from.try_get_u128_le()? })
+    }
+
     pub(crate) fn add(&mut self, hash: u128) {
         self.count += 1;
         self.sum = self.sum.wrapping_add(hash);
@@ -224,7 +226,7 @@ mod tests {
     fn disk_metadata_round_trips_and_damage_is_detected() {
         let entry_id = EntryId { term: 3, index: 0 };
         let membership = Some((entry_id, Bytes::from_static(b"who votes")));
-        for (cluster_version, membership) in [(1, None), (2, None), (1, membership.clone()), (2, membership)]
+        for (cluster_version, membership) in [(3, None), (4, None), (3, membership.clone()), (4, membership)]
         {
             let metadata = StateMetadata {
                 applied: Some(entry_id),
@@ -235,8 +237,7 @@ mod tests {
                 rights: Arc::default(),
             };
             let records = SetChecksum { count: 5, sum: u128::MAX - 1 };
-            let checkpoints = if cluster_version < 2 { SetChecksum::default() } else { records };
-            let leases = LeaseChecksums { leases: records, checkpoints };
+            let leases = LeaseChecksums { leases: records, checkpoints: records };
             let disk_metadata = DiskMetadata { metadata, records, leases };
 
             let bytes = disk_metadata.encode();

@@ -31,7 +31,6 @@ pub(crate) use metadata::{SetChecksum, StateMetadata, mix, record_hash};
 pub(crate) use queue::LeaseChange;
 pub(crate) use read::missing_record;
 
-use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{Disk, DiskError};
 use crate::executor::{self, Device};
@@ -99,7 +98,6 @@ impl Records {
         disk: Arc<dyn Disk>,
         limits: RecordLimits,
         counters: Arc<Counters>,
-        compression: Compression,
         visit: VisitRecord<'_>,
     ) -> Result<Option<(Records, RemainingState)>, LoadError> {
         let Some(loaded) = load::load(&*disk, visit)? else { return Ok(None) };
@@ -111,7 +109,7 @@ impl Records {
             leases: loaded.lease_checksums,
         };
 
-        let records = Records::start(disk, loaded.block_index, meta, limits, counters, compression);
+        let records = Records::start(disk, loaded.block_index, meta, limits, counters);
         Ok(Some((records, remaining)))
     }
 
@@ -121,7 +119,6 @@ impl Records {
         meta: DiskMetadata,
         limits: RecordLimits,
         counters: Arc<Counters>,
-        compression: Compression,
     ) -> Records {
         let RecordLimits { recent_bytes, unwritten_bytes, cached_bytes, write_after, write_bytes } = limits;
         let shared = Arc::new(Shared {
@@ -137,15 +134,7 @@ impl Records {
 
         let DiskMetadata { metadata, records, leases } = meta;
         let seconds = metrics::histogram!(STATE_WRITE);
-        let writer = Writer {
-            shared: Arc::clone(&shared),
-            metadata,
-            records,
-            leases,
-            unflushed: 0,
-            compression,
-            seconds,
-        };
+        let writer = Writer { shared: Arc::clone(&shared), metadata, records, leases, unflushed: 0, seconds };
         let driver = Driver::start(writer, write_after);
         Records { shared, driver }
     }

@@ -8,7 +8,6 @@ use super::lease_set::LeaseChecksums;
 use super::metadata::{self, DiskMetadata, SetChecksum, StateMetadata};
 use super::queue::{Item, LeaseChange, Queue, QueuedWork};
 use super::read::checked_frame;
-use crate::compression::Compression;
 use crate::disk::DiskError;
 use crate::executor;
 use crate::executor::Device;
@@ -34,7 +33,6 @@ pub(super) struct Writer {
     pub(super) records: SetChecksum,
     pub(super) leases: LeaseChecksums,
     pub(super) unflushed: usize,
-    pub(super) compression: Compression,
     /// Durations of writes with their flushes.
     pub(super) seconds: Histogram,
 }
@@ -105,7 +103,7 @@ impl Writer {
         let mut removed: RecordSizes = cleared.map(|change| (change.at, change.bytes)).collect();
         let all_cleared: Vec<ChangeId> = removed.keys().copied().collect();
 
-        let mut packer = BlockPacker::new(self.compression.is_on());
+        let mut packer = BlockPacker::new();
         let stored_rights = Arc::clone(&self.metadata.rights);
         for item in items {
             let Item::Applied { metadata, changes, leases } = item else { continue };
@@ -129,10 +127,6 @@ impl Writer {
             }
         }
         packer.close();
-
-        // The data directory gets its new format before the state database has the new cluster version. Compression
-        // begins with the next batch.
-        self.compression.follow(self.metadata.cluster_version);
 
         let outcome = self.clear(&removed, &mut packer)?;
 

@@ -215,7 +215,6 @@ fn snapshot(name: &str, file: Arc<dyn File>, header: &SnapshotHeader) -> Result<
         membership: metadata.membership.clone(),
         revision: metadata.revision,
         compacted: metadata.compacted,
-        cluster_version: metadata.cluster_version,
         size,
         file,
         temporary: None,

@@ -4,17 +4,18 @@
 //! "PNTLSNAP" | format u32 | chunk (metadata, leases) | chunks (records).. | chunk (trailer)
 //! chunk     kind u8 | length u32 (of the body) | crc32c u32 (of offset, kind and body) | body
 //! metadata  as in the state database | leases: count u64, then id i64, TTL i64 each
-//!           | from cluster version 2 on, checkpoint of each lease: number u64 (0 for none), remaining milliseconds u64
+//!           | checkpoint of each lease: number u64 (0 for none), remaining milliseconds u64
 //!           | from cluster version 4 on, rights: length u64, then a `pintle.tenants.AuthState`
 //! records   frames: revision u64 | sub u32 | length u32 | record
-//! compressed records  from format 2 on: the body of a chunk of records, compressed
+//! compressed records  the body of a chunk of records, compressed
 //! trailer   records: count u64, sum u128 | length of the file u64
 //! ```
 //!
 //! A chunk's checksum covers its offset, so a missing, duplicated or moved chunk is detected.
 
 use super::SnapshotError;
-use crate::compression::{self, Compressor};
+use crate::compression::Compressor;
+use crate::early_formats;
 use crate::key_index::{Checkpoint, LeaseRecord, Record};
 use crate::records::{SetChecksum, StateMetadata, record_hash};
 use crate::state_machine::auth::Rights;
@@ -24,16 +25,16 @@ use std::sync::Arc;
 
 /// First bytes of a snapshot file.
 pub(crate) const MAGIC: &[u8; 8] = b"PNTLSNAP";
-/// Format of all releases.
-pub(super) const FORMAT_PLAIN: u32 = 1;
-/// Format that may have compressed chunks.
-pub(super) const FORMAT_COMPRESSED: u32 = 2;
+/// Format of cluster version 3.
+const FORMAT_WITHOUT_RIGHTS: u32 = 2;
 /// Format that also has rights. Earlier releases would export the keys of such a backup to etcd without its users.
 pub(super) const FORMAT_WITH_RIGHTS: u32 = 3;
 /// Length of magic and format in bytes.
 pub(super) const PREAMBLE: usize = 12;
 /// Length of a chunk's header in bytes.
 pub(super) const CHUNK_HEAD: usize = 9;
+/// Length of the checkpoint of a lease in bytes.
+const CHECKPOINT_BYTES: usize = 8 + 8;
 /// A chunk of records is complete when it has this many bytes.
 const CHUNK_BYTES: usize = 1 << 20;
 /// Maximum length of a chunk's body. A larger length means damage.
@@ -90,14 +91,8 @@ pub(crate) struct SnapshotHeader {
 
 impl SnapshotHeader {
     /// Format of its snapshot. All members of the cluster can read it.
-    pub(super) fn format(&self) -> u32 {
-        if self.metadata.has_rights() {
-            FORMAT_WITH_RIGHTS
-        } else if self.metadata.cluster_version >= compression::CLUSTER_VERSION {
-            FORMAT_COMPRESSED
-        } else {
-            FORMAT_PLAIN
-        }
+    fn format(&self) -> u32 {
+        if self.metadata.has_rights() { FORMAT_WITH_RIGHTS } else { FORMAT_WITHOUT_RIGHTS }
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -110,13 +105,11 @@ impl SnapshotHeader {
             bytes.put_i64_le(lease.ttl);
         }
 
-        if self.metadata.has_checkpoints() {
-            for lease in &self.leases {
-                let (number, remaining_millis) =
-                    lease.checkpoint.map_or((0, 0), |last| (last.number, last.remaining_millis));
-                bytes.put_u64_le(number);
-                bytes.put_u64_le(remaining_millis);
-            }
+        for lease in &self.leases {
+            let (number, remaining_millis) =
+                lease.checkpoint.map_or((0, 0), |last| (last.number, last.remaining_millis));
+            bytes.put_u64_le(number);
+            bytes.put_u64_le(remaining_millis);
         }
 
         if self.metadata.has_rights() {
@@ -126,7 +119,8 @@ impl SnapshotHeader {
         bytes
     }
 
-    pub(super) fn decode(mut body: Bytes) -> Result<SnapshotHeader, Box<dyn Error>> {
+    /// Also returns the format that its file must have.
+    pub(super) fn decode(mut body: Bytes) -> Result<(SnapshotHeader, u32), Box<dyn Error>> {
         let mut metadata = StateMetadata::decode(&mut body)?;
 
         let count = body.try_get_u64_le()?;
@@ -135,13 +129,13 @@ impl SnapshotHeader {
             leases.push(LeaseRecord::new(body.try_get_i64_le()?, body.try_get_i64_le()?));
         }
 
-        if metadata.has_checkpoints() {
-            for lease in &mut leases {
-                let number = body.try_get_u64_le()?;
-                let remaining_millis = body.try_get_u64_le()?;
-                if number > 0 {
-                    lease.checkpoint = Some(Checkpoint { number, remaining_millis });
-                }
+        let early_format = early_formats::snapshot_format(&metadata);
+        early_formats::raise(&mut metadata, &mut body, leases.len() * CHECKPOINT_BYTES);
+        for lease in &mut leases {
+            let number = body.try_get_u64_le()?;
+            let remaining_millis = body.try_get_u64_le()?;
+            if number > 0 {
+                lease.checkpoint = Some(Checkpoint { number, remaining_millis });
             }
         }
 
@@ -150,7 +144,10 @@ impl SnapshotHeader {
             let encoded = body.get(..length).ok_or("the users and roles are truncated")?;
             metadata.rights = Arc::new(Rights::decode(encoded)?);
         }
-        Ok(SnapshotHeader { metadata, leases })
+
+        let header = SnapshotHeader { metadata, leases };
+        let format = early_format.unwrap_or(header.format());
+        Ok((header, format))
     }
 }
 
@@ -188,7 +185,7 @@ pub(crate) struct SnapshotWriter<'a> {
     offset: u64,
     records: SetChecksum,
     chunk: Vec<u8>,
-    compressor: Option<Compressor>,
+    compressor: Compressor,
 }
 
 impl<'a> SnapshotWriter<'a> {
@@ -197,14 +194,12 @@ impl<'a> SnapshotWriter<'a> {
         sink: Sink<'a>,
         header: &SnapshotHeader,
     ) -> Result<SnapshotWriter<'a>, SnapshotError> {
-        let compressor =
-            if header.format() >= FORMAT_COMPRESSED { Some(Compressor::default()) } else { None };
         let mut writer = SnapshotWriter {
             sink,
             offset: 0,
             records: SetChecksum::default(),
             chunk: Vec::new(),
-            compressor,
+            compressor: Compressor::default(),
         };
 
         let mut preamble = Vec::with_capacity(PREAMBLE);
@@ -243,7 +238,7 @@ impl<'a> SnapshotWriter<'a> {
 
     fn write_records(&mut self) -> Result<(), SnapshotError> {
         let mut chunk = std::mem::take(&mut self.chunk);
-        match self.compressor.as_mut().and_then(|compressor| compressor.compress(&chunk)) {
+        match self.compressor.compress(&chunk) {
             Some(compressed) => self.chunk(Kind::CompressedRecords, &compressed)?,
             None => self.chunk(Kind::Records, &chunk)?,
         }
@@ -269,12 +264,12 @@ impl<'a> SnapshotWriter<'a> {
 mod tests {
     use super::*;
 
-    fn header(cluster_version: u32, checkpoint: Option<Checkpoint>) -> SnapshotHeader {
+    fn header(checkpoint: Option<Checkpoint>) -> SnapshotHeader {
         let metadata = StateMetadata {
             applied: None,
             revision: 5,
             compacted: 2,
-            cluster_version,
+            cluster_version: 3,
             membership: None,
             rights: Default::default(),
         };
@@ -283,24 +278,25 @@ mod tests {
     }
 
     #[test]
-    fn headers_contain_checkpoints_from_cluster_version_2_on() {
-        let checkpoint = Some(Checkpoint { number: 9, remaining_millis: 1500 });
-        let new = header(Checkpoint::CLUSTER_VERSION, checkpoint);
-        assert_eq!(SnapshotHeader::decode(new.encode().into()).unwrap(), new);
+    fn headers_contain_checkpoints() {
+        let new = header(Some(Checkpoint { number: 9, remaining_millis: 1500 }));
+        assert_eq!(SnapshotHeader::decode(new.encode().into()).unwrap(), (new.clone(), 2));
         assert!(SnapshotHeader::decode(Bytes::from(new.encode()).slice(..100)).is_err());
     }
 
     #[test]
-    fn headers_of_earlier_cluster_versions_have_the_format_of_the_first_release() {
-        let old = header(1, None);
+    fn early_headers_are_read_as_those_of_version_3() {
+        /// Offset of the cluster version: after the applied entry and two revisions.
+        const VERSION_AT: usize = 17 + 8 + 8;
 
-        let mut expected = Vec::new();
-        old.metadata.encode(&mut expected);
-        for number in [2i64, 1, 60, 2, 3600] {
-            expected.extend(number.to_le_bytes());
+        let checkpoint = Some(Checkpoint { number: 9, remaining_millis: 1500 });
+        for (version, checkpoint) in [(0, None), (1, None), (2, checkpoint)] {
+            let mut stored = header(checkpoint).encode();
+            stored[VERSION_AT] = version;
+            if checkpoint.is_none() {
+                stored.truncate(stored.len() - 2 * CHECKPOINT_BYTES);
+            }
+            assert_eq!(SnapshotHeader::decode(stored.into()).unwrap(), (header(checkpoint), 1));
         }
-
-        assert_eq!(old.encode(), expected);
-        assert_eq!(SnapshotHeader::decode(expected.into()).unwrap(), old);
     }
 }

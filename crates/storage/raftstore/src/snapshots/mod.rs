@@ -44,8 +44,6 @@ pub struct SnapshotFile {
     pub revision: u64,
     /// Compact revision.
     pub compacted: u64,
-    /// Cluster version at that entry.
-    pub cluster_version: u32,
     /// Size in bytes.
     pub size: u64,
     file: Arc<dyn File>,

@@ -2,13 +2,12 @@
 
 use super::SnapshotError;
 use super::format::{
-    CHUNK_HEAD, FORMAT_PLAIN, FORMAT_WITH_RIGHTS, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, checksum,
-    read_chunk_head,
+    CHUNK_HEAD, FORMAT_WITH_RIGHTS, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, checksum, read_chunk_head,
 };
-use crate::compression;
 use crate::files::{File, with_retries};
 use crate::key_index::{ChangeId, Record};
 use crate::records::{SetChecksum, record_hash};
+use crate::{compression, early_formats};
 use bytes::{Buf, Bytes};
 use std::io;
 
@@ -128,7 +127,7 @@ impl<'a> SnapshotReader<'a> {
         }
 
         let format = format.get_u32_le();
-        if !(FORMAT_PLAIN..=FORMAT_WITH_RIGHTS).contains(&format) {
+        if !(early_formats::SNAPSHOT_FORMAT..=FORMAT_WITH_RIGHTS).contains(&format) {
             return Err(SnapshotError::UnknownFormat { file: self.name.to_owned(), format });
         }
 
@@ -137,9 +136,10 @@ impl<'a> SnapshotReader<'a> {
             return Err(self.damaged(start, "it does not begin with a header"));
         }
 
-        let header = SnapshotHeader::decode(body).map_err(|error| self.damaged(start, &error.to_string()))?;
+        let (header, expected_format) =
+            SnapshotHeader::decode(body).map_err(|error| self.damaged(start, &error.to_string()))?;
         // No checksum covers the format.
-        if format != header.format() {
+        if format != expected_format {
             return Err(self.damaged(0, "its format is not that of its cluster version"));
         }
         Ok(header)

@@ -165,7 +165,7 @@ mod tests {
 
         let mut incoming = IncomingSnapshot::begin(files.clone()).unwrap();
         incoming.write_chunk(&snapshot(CLUSTER_VERSION_MAX)).unwrap();
-        incoming.finish().unwrap();
+        let _received = incoming.verify().unwrap();
         assert_eq!(files.list().unwrap().len(), 1);
     }
 
@@ -174,18 +174,18 @@ mod tests {
         let files = Arc::new(MemoryFiles::new());
         let receive = || {
             let mut incoming = IncomingSnapshot::begin(files.clone()).unwrap();
-            incoming.write_chunk(&snapshot(0)).unwrap();
+            incoming.write_chunk(&snapshot(CLUSTER_VERSION_MAX)).unwrap();
             incoming.verify().unwrap()
         };
 
         let rejected = receive();
-        assert_eq!(directory::names(&*files).unwrap(), Vec::<String>::new());
+        assert_eq!(directory::complete_names(&*files).unwrap(), Vec::<String>::new());
         drop(rejected);
 
         let accepted = receive();
         let kept = accepted.keep().unwrap();
         drop(accepted);
-        assert_eq!(directory::names(&*files).unwrap(), std::slice::from_ref(&kept.name));
+        assert_eq!(directory::complete_names(&*files).unwrap(), std::slice::from_ref(&kept.name));
         assert_eq!(kept.keep().unwrap().name, kept.name);
     }
 }

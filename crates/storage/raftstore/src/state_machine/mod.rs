@@ -39,6 +39,9 @@ use std::sync::Arc;
 /// | 4 | users, roles and tenants. A cluster goes to this version only when it gets the first of them |
 pub const CLUSTER_VERSION_MAX: u32 = 4;
 
+/// Cluster version of a new cluster, and the oldest one that this program writes. Older data is raised when it is read.
+pub const CLUSTER_VERSION_MIN: u32 = 3;
+
 /// Revision of an empty store.
 const FIRST_REVISION: u64 = 1;
 
@@ -161,7 +164,7 @@ impl Default for State {
             compacted: 0,
             index: KeyIndex::default(),
             leases: Leases::default(),
-            cluster_version: 0,
+            cluster_version: CLUSTER_VERSION_MIN,
             rights: Arc::default(),
         }
     }

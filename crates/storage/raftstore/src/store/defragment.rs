@@ -74,7 +74,6 @@ impl Store {
 /// there is enough free space for it.
 pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     let records = Arc::clone(&shared.state.read().records);
-    shared.compression_gain.update(shared, &records);
 
     let is_temporary = records.is_temporary();
     let size = records.size()?;
@@ -85,7 +84,7 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     }
 
     let visible = visible_bytes(shared, &records);
-    let copy = if is_space_short { database_size(shared, visible) } else { copy_size(visible) };
+    let copy = if is_space_short { database_size(visible) } else { copy_size(visible) };
     let is_useful = is_temporary || frees_enough(size, copy, is_space_short);
 
     let needed = copy.saturating_add(free_margin(shared));
@@ -101,9 +100,8 @@ fn free_margin(shared: &Shared) -> u64 {
 
 /// Expected size of a new database with this many bytes of records. While space is short it must not be too high: the
 /// removal of single records would be chosen, which first appends to the value files, and takes the space of the copy.
-fn database_size(shared: &Shared, bytes: u64) -> u64 {
-    let has_value_files = shared.options.compression.is_on();
-    if has_value_files { bytes.saturating_add(bytes / 8) } else { copy_size(bytes) }
+fn database_size(bytes: u64) -> u64 {
+    bytes.saturating_add(bytes / 8)
 }
 
 /// Whether a copy frees half of the database, or a quarter when space is short. Otherwise it is cheaper to remove
@@ -115,7 +113,7 @@ fn frees_enough(size: u64, copy: u64, is_space_short: bool) -> bool {
 
 /// Fails unless `bytes` more can be copied.
 fn check_space(shared: &Shared, bytes: u64) -> Result<(), DefragmentError> {
-    let needed = database_size(shared, bytes).saturating_add(free_margin(shared));
+    let needed = database_size(bytes).saturating_add(free_margin(shared));
     let free = shared.free_after_making_room(needed)?;
     if free < needed { Err(DefragmentError::NoSpace { needed, free }) } else { Ok(()) }
 }
@@ -133,7 +131,7 @@ fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
 
         compacted_bytes += records.stored_size_of(&changes);
     }
-    records.stored_size().saturating_sub(compacted_bytes + shared.compression_gain.of(records))
+    records.stored_size().saturating_sub(compacted_bytes)
 }
 
 /// Defragments the state database while `is_running` returns true.
@@ -190,7 +188,7 @@ fn copy(
         (inner.state.compacted, inner.state.revision, Arc::clone(&inner.records))
     };
 
-    let fill = DiskBuilder::new(Arc::clone(disk), shared.options.compression.clone())?;
+    let fill = DiskBuilder::new(Arc::clone(disk))?;
     let mut copy = Copy { shared, fill, records: Arc::clone(&records), through: revision, written: 0 };
 
     for_each_visible(shared, &records, compacted, revision, &mut |record| {

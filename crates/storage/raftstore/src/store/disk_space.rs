@@ -57,11 +57,10 @@ impl Store {
         records.size()
     }
 
-    /// Number of bytes that the records in use take on disk, after compression. For those that were written before
-    /// compression began, it is an estimate of what they would take in a copy.
+    /// Number of bytes that the records in use take on disk, after compression.
     pub fn stored_size(&self) -> u64 {
         let records = Arc::clone(&self.shared.state.read().records);
-        records.stored_size().saturating_sub(self.shared.compression_gain.of(&records))
+        records.stored_size()
     }
 
     /// Free disk space in bytes that is needed to receive and install a snapshot of `bytes`. The earlier snapshot is

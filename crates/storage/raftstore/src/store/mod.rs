@@ -15,7 +15,6 @@
 
 mod apply;
 mod compaction_gc;
-mod compression_gain;
 mod defragment;
 mod disk_space;
 mod open;
@@ -33,7 +32,6 @@ pub use open::FoundState;
 pub(crate) use open::UnusableDatabase;
 pub use scan::Scan;
 
-use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{DiskError, Volume};
 use crate::files::Files;
@@ -84,8 +82,6 @@ pub struct Options {
     pub snapshots: Arc<dyn Files>,
     /// Memory limits.
     pub memory_limits: MemoryLimits,
-    /// Turned on when the store has reached the cluster version for it.
-    pub compression: Compression,
 }
 
 /// Memory limits of a [`Store`].
@@ -181,8 +177,6 @@ impl Store {
     }
 
     fn start(state: StoreState, newest: Option<SnapshotFile>, counters: Arc<Counters>, options: Options) -> Store {
-        options.compression.follow(state.state.cluster_version);
-
         let shared = Arc::new(Shared::new(state, counters, options));
         let compaction_gc = CompactionGc::start(Arc::clone(&shared));
 

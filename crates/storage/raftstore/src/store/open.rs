@@ -288,10 +288,9 @@ fn load(
 ) -> Result<Option<StoreState>, LoadError> {
     let mut state_builder = StateBuilder::new(&options.memory_limits);
     let limits = options.memory_limits.limits();
-    let compression = options.compression.clone();
 
     let mut add_record = |record: Record| state_builder.add(&record);
-    let loaded = Records::load(disk, limits, Arc::clone(counters), compression, &mut add_record)?;
+    let loaded = Records::load(disk, limits, Arc::clone(counters), &mut add_record)?;
     let Some((records, (metadata, leases))) = loaded else { return Ok(None) };
 
     Ok(Some(state_builder.finish(&metadata, &leases, Arc::new(records))))
@@ -303,10 +302,8 @@ pub(super) fn from_snapshot(
     counters: &Arc<Counters>,
     snapshot: &SnapshotFile,
 ) -> Result<StoreState, InstallError> {
-    options.compression.follow(snapshot.cluster_version);
-
     on_new_disk(options, |disk| {
-        let mut disk_builder = DiskBuilder::new(disk, options.compression.clone())?;
+        let mut disk_builder = DiskBuilder::new(disk)?;
         let mut state_builder = StateBuilder::new(&options.memory_limits);
 
         let header = snapshot.visit::<InstallError>(|_| Ok(()), &mut |record| {
@@ -329,7 +326,7 @@ fn empty(options: &Options, counters: &Arc<Counters>) -> Result<StoreState, Inst
     let metadata =
         StateMetadata { applied: None, revision, compacted, cluster_version, membership: None, rights };
     on_new_disk(options, |disk| {
-        let disk_builder = DiskBuilder::new(disk, options.compression.clone())?;
+        let disk_builder = DiskBuilder::new(disk)?;
         let limits = options.memory_limits.limits();
         let records = disk_builder.finish(metadata.clone(), &[], limits, Arc::clone(counters))?;
         Ok(StateBuilder::new(&options.memory_limits).finish(&metadata, &[], Arc::new(records)))

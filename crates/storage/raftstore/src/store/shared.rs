@@ -1,7 +1,6 @@
 //! State shared by the store, its watchers and the compaction.
 
 use super::Options;
-use super::compression_gain::CompressionGain;
 use super::tokens::Tokens;
 use crate::counters::Counters;
 use crate::disk::DiskError;
@@ -48,7 +47,6 @@ pub(super) struct Shared {
     pub(super) reserve_bytes: AtomicU64,
     /// Not set until the member runs.
     pub(super) make_room: OnceLock<super::disk_space::MakeRoom>,
-    pub(super) compression_gain: CompressionGain,
     /// Locked while a new state database is written.
     pub(super) filling: Mutex<()>,
     /// Number of snapshots waiting to be installed. They end a defragmentation early.
@@ -104,7 +102,6 @@ impl Shared {
             is_snapshot_unusable: AtomicBool::new(false),
             reserve_bytes: AtomicU64::new(0),
             make_room: OnceLock::new(),
-            compression_gain: CompressionGain::default(),
             filling: Mutex::default(),
             installing: AtomicUsize::new(0),
         }

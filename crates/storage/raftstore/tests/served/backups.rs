@@ -11,6 +11,7 @@ use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_storage::dial::{Endpoint, dial};
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{Error, KeyRange, Storage, WatchRequest, WatchUpdate};
+use pintle_testkit::random::Rng;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::{
     CompactionRequest, PutRequest, RangeRequest, RangeResponse, SnapshotRequest,
@@ -32,7 +33,7 @@ async fn fill(node: &Node) {
     for number in 0..60 {
         node.put(put(&format!("key-{:02}", number % 20), vec![number; 1000])).await.unwrap();
     }
-    node.put(put("large", vec![7; 200 << 10])).await.unwrap();
+    node.put(put("large", Rng::new(1).bytes(200 << 10))).await.unwrap();
     node.put(put("empty", "")).await.unwrap();
     node.put(PutRequest { lease, ..put("leased", "here") }).await.unwrap();
     node.delete_range(delete("key-03")).await.unwrap();

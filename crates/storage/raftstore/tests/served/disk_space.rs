@@ -10,6 +10,7 @@ use pintle_raftstore::node::{Alarm, AlarmKind, Node, NodeError, Options, Resourc
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_storage::Error;
 use pintle_testkit::eventually;
+use pintle_testkit::random::Rng;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, TxnRequest};
 use std::path::Path;
@@ -100,8 +101,10 @@ pub(crate) fn resource_limits() -> ResourceLimits {
     ResourceLimits { reserve_bytes: RESERVE, log, corrupt_check_interval: None, ..ResourceLimits::default() }
 }
 
+/// A put whose value does not shrink, so that it takes this many bytes on disk.
 pub(crate) fn put(key: &str, bytes: usize) -> PutRequest {
-    fixtures::put(key, vec![b'v'; bytes])
+    let seed = key.bytes().fold(1_u64, |seed, byte| seed.wrapping_mul(257).wrapping_add(byte.into()));
+    fixtures::put(key, Rng::new(seed).bytes(bytes))
 }
 
 fn compaction(node: &Node) -> CompactionRequest {
@@ -397,6 +400,7 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
     let node = &cluster.nodes[0];
     let written = &cluster.disks[0].log_writes.written;
 
+    let value = Rng::new(1).bytes(VALUE);
     let mut acknowledged = 0;
     for round in 0..60 {
         // A busy machine may need more rounds for its first acknowledgement.
@@ -405,7 +409,7 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
         }
         // Each client gives up soon and retries.
         let puts = (0..60).map(|client| {
-            let request = put(&format!("{round}-{client}"), VALUE);
+            let request = fixtures::put(&format!("{round}-{client}"), value.clone());
             tokio::time::timeout(Duration::from_secs(1), node.put(request))
         });
         acknowledged +=

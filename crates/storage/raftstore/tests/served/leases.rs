@@ -1,7 +1,6 @@
 //! Leases across elections.
 
 use super::members::{Members, Setup};
-use super::versions::wait_for_newest_version;
 use crate::fixtures::QUICK;
 use pintle_raftstore::key_index::LeaseRecord;
 use pintle_testkit::eventually;
@@ -39,7 +38,6 @@ async fn frequent_elections_do_not_keep_a_lease() {
     for index in 0..3 {
         members.announce(index).await;
     }
-    wait_for_newest_version(&members).await;
 
     members.node(0).lease_grant(4, LEASE).await.unwrap();
     let put = PutRequest { key: "key".into(), lease: LEASE, ..PutRequest::default() };
@@ -61,7 +59,6 @@ async fn a_keep_alive_replaces_the_checkpoint_before_it_is_acknowledged() {
     for index in 0..3 {
         members.announce(index).await;
     }
-    wait_for_newest_version(&members).await;
 
     members.node(0).lease_grant(600, LEASE).await.unwrap();
     let ttl = Duration::from_secs(600);
@@ -73,21 +70,4 @@ async fn a_keep_alive_replaces_the_checkpoint_before_it_is_acknowledged() {
     elect_another_leader(&members).await;
     let left = members.node(0).lease_time_to_live(LEASE).await.unwrap();
     assert!(left.ttl > 590, "{left:?}");
-}
-
-/// Members of the first release support version 1 and can't apply checkpoints.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn there_are_no_checkpoints_before_all_members_support_them() {
-    let members = start(Duration::from_millis(100)).await;
-    members.announce(0).await;
-    members.announce(1).await;
-
-    members.node(0).lease_grant(600, LEASE).await.unwrap();
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    assert_eq!(members.node(2).lease_keep_alive(LEASE).await, Ok(600));
-    assert_eq!(lease(&members).await, Some(LeaseRecord::new(LEASE, 600)));
-
-    members.announce(2).await;
-    wait_for_newest_version(&members).await;
-    eventually!(lease(&members).await.unwrap().checkpoint.is_some()).await;
 }

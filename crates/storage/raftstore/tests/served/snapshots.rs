@@ -5,6 +5,7 @@ use super::members::Members;
 use crate::fixtures::{get, put, txn};
 use futures_util::{StreamExt, stream};
 use pintle_testkit::eventually;
+use pintle_testkit::random::Rng;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::pintle::peer::{InstallSnapshotRequest, SnapshotHead, SnapshotPart};
 use pintle_wire::pintle::raft::{LogId, Vote};
@@ -22,8 +23,9 @@ fn snapshots(member: &Path) -> Vec<PathBuf> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backup_writes_nothing_to_the_members_disk() {
     let members = Members::start(1).await;
+    let mut rng = Rng::new(1);
     for number in 0..40 {
-        members.node(0).put(put(&format!("key-{number}"), vec![number; 100_000])).await.unwrap();
+        members.node(0).put(put(&format!("key-{number}"), rng.bytes(100_000))).await.unwrap();
     }
 
     let backup = backup_of(&members.client_urls()[0]).await;

@@ -1,7 +1,6 @@
 //! Damaged disks: single keys in memory, and bytes of sled's files.
 
 use super::world::{SMALL, World, open_store};
-use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::SystemFiles;
 use pintle_raftstore::store::{Options, Store};
@@ -78,7 +77,6 @@ fn open(directory: &Path) -> Store {
         volume: Arc::new(SledVolume::open_in(&directory.join("state"), 1 << 20).unwrap()),
         snapshots: Arc::new(SystemFiles::open(&directory.join("snapshots")).unwrap()),
         memory_limits: SMALL,
-        compression: Compression::default(),
     })
 }
 

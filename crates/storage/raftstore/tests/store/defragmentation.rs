@@ -1,9 +1,8 @@
 //! Defragmentation after compactions, while the store is used.
 
-use super::model::{Model, key, raise_version};
+use super::model::{Model, key};
 use super::world::{World, everything, open_store};
 use bytes::Bytes;
-use pintle_raftstore::compression::{self, Compression};
 use pintle_raftstore::disk::{Disk, SledVolume};
 use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
@@ -21,7 +20,6 @@ fn open(directory: &Path) -> Store {
         volume: Arc::new(SledVolume::open_in(directory, 16 * MEBIBYTE).unwrap()),
         snapshots: Arc::new(MemoryFiles::new()),
         memory_limits: MemoryLimits::default(),
-        compression: Compression::default(),
     })
 }
 
@@ -33,13 +31,13 @@ fn apply(store: &Store, command: Bytes) {
 
 #[test]
 fn compacting_most_revisions_frees_disk_space() {
-    // The size of sled's copy depends on the timing of its flushes, and reaches twice that of the data.
-    for (kept, size_max) in [(1, 20 * MEBIBYTE), (41, 100 * MEBIBYTE)] {
+    // The state is copied only if that frees half of it, where the copy counts at one and a half times its data.
+    for (kept, size_max) in [(1, 20 * MEBIBYTE), (31, 50 * MEBIBYTE)] {
         let directory = TempDir::new().unwrap();
         let store = open(directory.path());
         let mut model = Model::new();
-        for number in 0..100 {
-            apply(&store, model.put(key(0), vec![number; MEBIBYTE as usize].into()));
+        for number in 1..=100 {
+            apply(&store, model.put(key(0), Rng::new(number).bytes(MEBIBYTE as usize)));
         }
         store.flush().unwrap();
         assert!(store.size().unwrap() > 100 * MEBIBYTE);
@@ -67,8 +65,6 @@ fn value_files_are_removed_or_copied_after_a_compaction() {
         let directory = TempDir::new().unwrap();
         let store = open(directory.path());
         let mut model = Model::new();
-        apply(&store, raise_version(compression::CLUSTER_VERSION));
-        store.flush().unwrap();
 
         let value = Rng::new(1).bytes(MEBIBYTE as usize);
         for number in 1..=count {

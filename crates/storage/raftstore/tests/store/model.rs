@@ -1,7 +1,6 @@
 //! Model of the store: the whole content at every revision, and random commands.
 
 use bytes::Bytes;
-use pintle_raftstore::compression;
 use pintle_raftstore::key_index::{Checkpoint, LeaseRecord, Span};
 use pintle_testkit::random::Rng;
 use pintle_wire::etcdserverpb::request_op::Request;
@@ -10,9 +9,7 @@ use pintle_wire::etcdserverpb::{
 };
 use pintle_wire::mvccpb::KeyValue;
 use pintle_wire::pintle::command::command::Command as Body;
-use pintle_wire::pintle::command::{
-    CheckpointedLease, ClusterVersion, Command, LeaseCheckpoint, LeaseRevoke,
-};
+use pintle_wire::pintle::command::{CheckpointedLease, Command, LeaseCheckpoint, LeaseRevoke};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -111,15 +108,6 @@ impl Model {
     /// Sets the remaining TTL of some leases, or of one that was renewed meanwhile, which has no effect.
     fn checkpoint(&mut self, rng: &mut Rng) -> Bytes {
         self.checkpoints += 1;
-        if self.checkpoints == 1 {
-            // Earlier versions have formats without checkpoints.
-            return raise_version(Checkpoint::CLUSTER_VERSION);
-        }
-        if self.checkpoints == 3 {
-            // From here on, plain and compressed data are mixed.
-            return raise_version(compression::CLUSTER_VERSION);
-        }
-
         let number = self.checkpoints;
         let mut leases = Vec::new();
         for (id, lease) in &mut self.leases {
@@ -236,11 +224,6 @@ impl Model {
 
 pub(crate) fn key(number: u64) -> Bytes {
     Bytes::from(format!("k{number:02}"))
-}
-
-/// Command that raises the cluster version.
-pub(crate) fn raise_version(version: u32) -> Bytes {
-    encode(Body::ClusterVersion(ClusterVersion { version }))
 }
 
 fn encode(body: Body) -> Bytes {

@@ -138,7 +138,7 @@ fn receive(bytes: &[u8]) -> Result<(Arc<MemoryFiles>, SnapshotFile), SnapshotErr
         receiving.write_chunk(chunk).unwrap();
     }
 
-    let received = receiving.finish();
+    let received = receiving.verify();
     assert_eq!(
         files.list().unwrap().len(),
         usize::from(received.is_ok()),
@@ -191,7 +191,7 @@ fn installing_a_snapshot_replaces_the_whole_state() {
 
         let mut receiving = store.receive().unwrap();
         receiving.write_chunk(&bytes).unwrap();
-        let received = receiving.finish().unwrap();
+        let received = receiving.verify().unwrap();
         store.install(&received).unwrap();
 
         behind.log = world.log.clone();

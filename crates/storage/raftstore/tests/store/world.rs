@@ -3,7 +3,6 @@
 use super::model::{Keys, Model};
 use crate::fixtures::get_all;
 use bytes::Bytes;
-use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
@@ -54,7 +53,6 @@ impl World {
             volume: Arc::new(self.volume.clone()),
             snapshots: Arc::new(self.files.clone()),
             memory_limits: self.memory_limits,
-            compression: Compression::default(),
         }
     }
 

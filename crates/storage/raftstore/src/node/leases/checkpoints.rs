@@ -6,7 +6,6 @@
 //! election otherwise.
 
 use super::super::{Inner, Result};
-use crate::key_index::Checkpoint;
 use crate::raft::{PeerError, Rejection};
 use crate::state_machine::GrantedLease;
 use pintle_wire::pintle::command::command::Command;
@@ -22,10 +21,7 @@ impl Inner {
     /// Commits the remaining TTLs of leases whose last checkpoint is too old. What fails is proposed again later.
     pub(super) async fn checkpoint_leases(&self, leases: &[GrantedLease]) {
         // The log must not grow while the disk is full: only deletions help then.
-        let is_possible = self.store.cluster_version() >= Checkpoint::CLUSTER_VERSION
-            && !self.disk_quota.is_low()
-            && !self.disk_quota.rejects_growth();
-        if !is_possible {
+        if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
             return;
         }
 

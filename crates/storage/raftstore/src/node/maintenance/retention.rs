@@ -36,7 +36,6 @@ const DEFRAGMENT_RETRY_MAX: Duration = Duration::from_secs(160);
 pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
     let now = Instant::now();
     let mut retention = Retention {
-        cluster_version: inner.store.cluster_version(),
         inner,
         growth: LogGrowth::default(),
         covered: CoveredLog::default(),
@@ -55,7 +54,6 @@ pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
 
 struct Retention {
     inner: Arc<Inner>,
-    cluster_version: u32,
     growth: LogGrowth,
     covered: CoveredLog,
     /// What the last purge was decided by.
@@ -102,14 +100,9 @@ impl Retention {
     }
 
     /// A defragmentation is otherwise considered only after a compaction, and none may come while writes are rejected.
-    /// Meanwhile a purge may have freed the space for it, or a new cluster version may compress the copy.
+    /// Meanwhile a purge may have freed the space for it.
     fn free_more(&mut self) {
         let Inner { store, disk_quota, .. } = &*self.inner;
-        let cluster_version = store.cluster_version();
-        if std::mem::replace(&mut self.cluster_version, cluster_version) != cluster_version {
-            store.reconsider_defragmentation();
-        }
-
         if !disk_quota.is_low() && !disk_quota.awaits_space() {
             self.end_back_off();
         } else if Instant::now() >= self.defragment_after {

@@ -41,14 +41,12 @@ use super::identity::{Identity, cluster_id, member_id};
 use super::member_file::{MemberFile, RecordedPeers};
 use super::start::initial_members;
 use super::{DataDir, DataDirError, Options, Part};
-use crate::compression::Compression;
 use crate::executor;
 use crate::files::remove_if_exists;
 use crate::raft::{Member, Transport};
 use frozen::Damage;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
 
@@ -68,7 +66,6 @@ pub(super) struct Recovery {
     had_identity: bool,
     /// See [`Facts::may_replace`].
     may_replace: bool,
-    compression: Compression,
     state: watch::Sender<State>,
     /// Held from a decision until its state is stored, so that `member.json` gets the states in their order.
     deciding: tokio::sync::Mutex<()>,
@@ -94,7 +91,6 @@ impl Recovery {
         member_file.process = Some(random());
         let member_file = Arc::new(member_file);
         let has_consent = data_dir.names(Part::Member)?.iter().any(|name| name == CONSENT_FILE);
-        let compressed = Arc::clone(&member_file);
 
         Ok(Recovery {
             options: Options { directory: data_dir.path(), ..options.clone() },
@@ -102,7 +98,6 @@ impl Recovery {
             data_dir,
             had_identity: member_file.identity().is_some(),
             may_replace: options.replaces_lost_member || has_consent,
-            compression: Compression::new(move || compressed.record_compression().map_err(io::Error::other)),
             state: watch::Sender::new(member_file.state()),
             member_file,
             deciding: tokio::sync::Mutex::default(),

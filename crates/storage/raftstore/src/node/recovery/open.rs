@@ -9,7 +9,6 @@
 use super::Recovery;
 use super::inspection::{FoundFiles, describe_damage, unreadable_log};
 use super::start::blocking;
-use crate::compression::Compression;
 use crate::log::{self, Callback, Log, LogError};
 use crate::node::member_file::MemberJson;
 use crate::node::{DataDirError, Part, StartError};
@@ -29,8 +28,8 @@ impl Recovery {
         synced.map_err(|source| DataDirError::Io { path: self.data_dir.path().join("snapshots"), source })?;
 
         let repairs = needed_repairs(&files, &self.member_file.contents());
-        let compression = self.compression.clone();
-        let (mut log, store) = blocking(move || open_files(files, compression)).await??;
+        let (mut log, store) = blocking(move || open_files(files)).await??;
+        store.set_reserve(self.options.resource_limits.reserve_bytes);
         let store = Arc::new(store);
         if let Some(applied) = store.applied() {
             durably(|done| raft::begin_after_state(&mut log, applied, done)).await?;
@@ -99,7 +98,7 @@ impl Recovery {
 }
 
 /// Blocks.
-fn open_files(FoundFiles { mut log, state }: FoundFiles, compression: Compression) -> Result<(Log, Store), StartError> {
+fn open_files(FoundFiles { mut log, state }: FoundFiles) -> Result<(Log, Store), StartError> {
     let store = state.open()?;
     let vote = raft::latest_vote(&log).map_err(unreadable_log)?;
 
@@ -110,7 +109,7 @@ fn open_files(FoundFiles { mut log, state }: FoundFiles, compression: Compressio
         log = log.drop_damaged(&raft::state_after(applied, vote.clone()))?;
     }
 
-    let mut log = log.open(vote.clone(), compression)?;
+    let mut log = log.open(vote.clone())?;
     if let Some(vote) = vote.filter(|vote| log.state().vote.as_ref() != Some(vote)) {
         // Nobody needs to wait for it, because the witness has it already. A failure is final for the whole log.
         log.save_vote(vote, Box::new(drop));

@@ -91,7 +91,6 @@ impl Recovery {
             volume: data_dir.volume(limits.cache_bytes)?,
             snapshots: data_dir.snapshot_files()?,
             memory_limits: limits.store,
-            compression: self.compression.clone(),
         };
         let member = self.member_file.contents();
         blocking(move || FoundFiles::read(&data_dir, &member, limits.log, options)).await?

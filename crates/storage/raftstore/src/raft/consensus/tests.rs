@@ -1,7 +1,6 @@
 //! One member, to which the test sends the messages of a leader.
 
 use super::{Consensus, DiskStall, RaftTimeouts};
-use crate::compression::Compression;
 use crate::disk::MemoryVolume;
 use crate::files::MemoryFiles;
 use crate::log::{self, Log};
@@ -29,7 +28,6 @@ async fn follower(voters: &[u64]) -> Consensus {
         volume: Arc::new(MemoryVolume::new()),
         snapshots: Arc::new(MemoryFiles::new()),
         memory_limits: MemoryLimits::default(),
-        compression: Compression::default(),
     };
     let store = Arc::new(Store::open(options).unwrap());
     let log = Log::open(Arc::new(MemoryFiles::new()), log::Options::default()).unwrap();

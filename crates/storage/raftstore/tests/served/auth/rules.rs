@@ -117,7 +117,6 @@ async fn only_the_first_change_raises_the_cluster_version_unless_it_is_held_back
         members.restart_with(0, |options| options.resource_limits.max_cluster_version = limit).await;
         members.announce_until_done(0).await;
         let node = members.node(0);
-        eventually!(node.store().cluster_version() > 0).await;
 
         node.change_rights(Change::Enabled(false)).await.unwrap();
         node.change_rights(Change::Enabled(true)).await.unwrap_err();

@@ -1,6 +1,6 @@
 //! Members that are short of space, and recover without an operator.
 
-use super::{Cluster, RESERVE, is_no_space, overwrite, put, resource_limits};
+use super::{Cluster, RESERVE, overwrite, put, resource_limits};
 use pintle_fakedisk::PLENTY;
 use pintle_raftstore::files::Files;
 use pintle_raftstore::node::ResourceLimits;
@@ -134,22 +134,6 @@ async fn members_start_and_lead_without_space_to_replace_their_only_snapshot() {
     for node in &cluster.nodes {
         eventually!(node.store().newest_snapshot().is_some(), "a new snapshot").await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn puts_resume_after_an_upgrade_if_the_compressed_data_fits() {
-    let cluster = Cluster::start(1, resource_limits(), None).await;
-    let node = &cluster.nodes[0];
-    overwrite(node).await;
-    cluster.disks[0].set_free(DATA / 4);
-    cluster.until_known_full(&[0]).await;
-    assert!(is_no_space(node.put(put("more", 10)).await));
-
-    // The member reports the cluster version that it supports.
-    node.announce("0", vec!["http://member-0:2379".to_owned()]).await.unwrap();
-
-    eventually!(node.alarms().is_empty(), "the alarm ends").await;
-    eventually!(node.put(put("more", 10)).await.is_ok(), "a put is accepted").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
