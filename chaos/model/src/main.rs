@@ -83,9 +83,10 @@ impl Model for Bounds {
             Property::always("no two directories have the same ID", |_, world: &World| {
                 world.broken != Some(Rule::OneDirectoryForEachId)
             }),
-            Property::always("an empty directory or log replaces its member only when told to", |_, world: &World| {
-                world.broken != Some(Rule::ReplaceOnlyWhenTold)
-            }),
+            Property::always(
+                "an empty directory or log replaces its member only when told to",
+                |_, world: &World| world.broken != Some(Rule::ReplaceOnlyWhenTold),
+            ),
             Property::always("a healthy majority heals all members", |_, world: &World| {
                 world.broken.is_some() || !world.has_healthy_majority() || world.heals()
             }),

@@ -89,7 +89,8 @@ impl World {
         let machine = &mut self.machines[member];
         let begins_to_rejoin = state == State::Rejoining && machine.dir.state != state;
         let is_empty = machine.dir.state == State::New || machine.files == Files::LogMissing;
-        let was_replaced = membership(&self.committed)[member].is_none_or(|listed| listed.id != machine.dir.id);
+        let was_replaced =
+            membership(&self.committed)[member].is_none_or(|listed| listed.id != machine.dir.id);
         let has_lost_id = machine.dir.state == State::Member && was_replaced;
         if begins_to_rejoin && is_empty && !machine.is_told && !has_lost_id {
             self.broken = Some(Rule::ReplaceOnlyWhenTold);

@@ -35,7 +35,9 @@ impl World {
         match mishap {
             Mishap::PowerCut(victim) => {
                 let Machine { dir, process, .. } = &self.machines[victim];
-                require(matches!(process, Process::Leading { .. }) && dir.log.len() > self.committed_on(victim))?;
+                require(
+                    matches!(process, Process::Leading { .. }) && dir.log.len() > self.committed_on(victim),
+                )?;
                 // The leader has synced the entries of earlier terms as a follower.
                 require(dir.log.last()?.term == dir.term)?;
                 self.restart(victim)?.dir.log.pop();
@@ -61,7 +63,9 @@ impl World {
             }
             Mishap::Deletion(victims) => {
                 for victim in each(victims) {
-                    require(self.machines[victim].is_running() && self.machines[victim].dir.state.is_in_raft())?;
+                    require(
+                        self.machines[victim].is_running() && self.machines[victim].dir.state.is_in_raft(),
+                    )?;
                     self.machines[victim].files = Files::Deleted;
                 }
             }

@@ -1,8 +1,7 @@
 //! Raft, with atomic elections and one change of the members at a time.
 
 use crate::world::{
-    Entry, Group, MACHINES, Member, Membership, Process, Rule, World, is_quorum, membership,
-    require,
+    Entry, Group, MACHINES, Member, Membership, Process, Rule, World, is_quorum, membership, require,
 };
 use pintle_raftstore::node::recovery::State;
 
@@ -126,5 +125,4 @@ impl World {
         *matched = matched.map(|count| if count > self.committed.len() { count } else { 0 });
         Some(())
     }
-
 }

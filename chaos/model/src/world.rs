@@ -142,9 +142,7 @@ impl Step {
     pub(crate) fn all() -> Vec<Step> {
         let mut steps: Vec<Step> = Mishap::all().map(Step::Mishap).collect();
         for one in 0..MACHINES {
-            steps.extend(
-                [Step::Tell, Step::MountVolume, Step::ReturnFiles].map(|step| step(one)),
-            );
+            steps.extend([Step::Tell, Step::MountVolume, Step::ReturnFiles].map(|step| step(one)));
             steps.push(Step::Write { leader: one });
             for group in groups().filter(|group| group[one]) {
                 steps.push(Step::Elect { candidate: one, voters: group });
@@ -163,18 +161,18 @@ impl Step {
 
 impl World {
     pub(crate) fn new(leader: usize, bounds: &Bounds) -> World {
-        let all: Membership = [0, 1, 2].map(|id| Some(Member { id, is_used: true, is_voter: true, claimant: None }));
+        let all: Membership =
+            [0, 1, 2].map(|id| Some(Member { id, is_used: true, is_voter: true, claimant: None }));
         let log = [[all[0], None, None], all].map(|membership| Entry { term: 1, membership }).to_vec();
         let machines = std::array::from_fn(|machine| Machine {
-            dir: DataDir {
-                state: State::Member,
-                term: 1,
-                log: log.clone(),
-                ..DataDir::new(machine)
-            },
+            dir: DataDir { state: State::Member, term: 1, log: log.clone(), ..DataDir::new(machine) },
             unmounted: None,
             files: Files::InPlace,
-            process: if machine == leader { Process::Leading { matched: [0; MACHINES] } } else { Process::Following },
+            process: if machine == leader {
+                Process::Leading { matched: [0; MACHINES] }
+            } else {
+                Process::Following
+            },
             is_told: false,
             numbers_drawn: 0,
         });

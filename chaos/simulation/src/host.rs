@@ -162,9 +162,7 @@ impl Host {
 
     /// Whether the member runs, may vote, and is not affected by a fault of this machine.
     pub(crate) fn is_healthy(&self) -> bool {
-        self.node().is_some_and(Node::is_in_raft)
-            && !self.is_delayed()
-            && self.disk.is_healthy()
+        self.node().is_some_and(Node::is_in_raft) && !self.is_delayed() && self.disk.is_healthy()
     }
 
     /// Starts the member. `scale` multiplies its limits.

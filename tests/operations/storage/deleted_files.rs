@@ -245,7 +245,10 @@ async fn removed_member_leaves_its_emptied_directory_empty() {
     plan.remove(1).await;
     delete(&data, EVERYTHING);
 
-    eventually!(member.log().contains("was removed from the cluster") || member.log().contains("save a backup now")).await;
+    eventually!(
+        member.log().contains("was removed from the cluster") || member.log().contains("save a backup now")
+    )
+    .await;
     member.kill();
     assert_eq!(fs::read_dir(&data).unwrap().count(), 0, "{}", member.log());
 }

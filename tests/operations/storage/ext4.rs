@@ -106,8 +106,10 @@ impl Machines {
 
         let shut_down = async {
             eventually!(acknowledged.borrow().len() > 20).await;
-            let volumes: Vec<String> = (0..MEMBERS).map(|index| self.path("volume", index).display().to_string()).collect();
-            let words: Vec<&str> = ["-c", SHUT_DOWN].into_iter().chain(volumes.iter().map(String::as_str)).collect();
+            let volumes: Vec<String> =
+                (0..MEMBERS).map(|index| self.path("volume", index).display().to_string()).collect();
+            let words: Vec<&str> =
+                ["-c", SHUT_DOWN].into_iter().chain(volumes.iter().map(String::as_str)).collect();
             run("python3", &words).await.assert_success();
         };
         tokio::select! {
@@ -120,7 +122,8 @@ impl Machines {
     /// Returns how long it has taken until each of these members has accepted a write.
     async fn assert_serve(&self, indexes: &[usize], acknowledged: &Acknowledged) -> Duration {
         let begun = Instant::now();
-        let client = |index: &usize| Etcd::new(Options::new(vec![self.plan.clients[*index].clone()])).unwrap();
+        let client =
+            |index: &usize| Etcd::new(Options::new(vec![self.plan.clients[*index].clone()])).unwrap();
         let clients: Vec<Etcd> = indexes.iter().map(client).collect();
         for client in &clients {
             eventually!(client.txn(put("later", "1")).await).await;
@@ -128,9 +131,16 @@ impl Machines {
         let waited = begun.elapsed();
 
         for (index, client) in indexes.iter().zip(&clients) {
-            let stored: BTreeMap<_, _> = all_keys(client).await.into_iter().map(|found| (found.key.clone(), found.bytes().unwrap().clone())).collect();
+            let stored: BTreeMap<_, _> = all_keys(client)
+                .await
+                .into_iter()
+                .map(|found| (found.key.clone(), found.bytes().unwrap().clone()))
+                .collect();
             for (key, value) in acknowledged {
-                assert!(stored.get(key.as_bytes()).is_some_and(|found| found == value), "{key} is lost on member {index}");
+                assert!(
+                    stored.get(key.as_bytes()).is_some_and(|found| found == value),
+                    "{key} is lost on member {index}"
+                );
             }
             assert!(!self.log(*index).contains("rejoin"), "{}", self.log(*index));
         }
@@ -140,7 +150,8 @@ impl Machines {
     /// Keeps the data small.
     async fn clear(&self) {
         let storage = self.plan.storage();
-        let deleted = eventually!(storage.txn(Txn::new().then(Op::delete_range(KeyRange::all()))).await).await;
+        let deleted =
+            eventually!(storage.txn(Txn::new().then(Op::delete_range(KeyRange::all()))).await).await;
         storage.compact(deleted.revision).await.unwrap();
     }
 }
@@ -187,10 +198,15 @@ async fn members_exit_after_io_errors_and_return_with_their_volumes() {
     for round in 0..rounds {
         let acknowledged = machines.shut_down_during_writes(round).await;
         for index in 0..MEMBERS {
-            eventually!(machines.members[index].as_mut().unwrap().has_ended(), "the member blocks its volume").await;
+            eventually!(
+                machines.members[index].as_mut().unwrap().has_ended(),
+                "the member blocks its volume"
+            )
+            .await;
             // A supervisor tries again before the volume is back.
             machines.start_member(index);
-            eventually!(machines.members[index].as_mut().unwrap().has_ended(), "it runs on a failed volume").await;
+            eventually!(machines.members[index].as_mut().unwrap().has_ended(), "it runs on a failed volume")
+                .await;
             machines.remount(index).await;
         }
 

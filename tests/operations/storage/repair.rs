@@ -72,7 +72,8 @@ async fn the_newest_directory_is_restored_after_a_majority_has_lost_its_logs() {
     let [without_log, damaged, whole] = [0, 1, 2].map(|index| plan.start(index, &data[index]));
     let (code, log) = without_log.ended().await;
     assert!(code != Some(0) && log.contains("mount it") && log.contains("--save FILE"), "{log}");
-    eventually!(damaged.log().contains("waits for a majority") && damaged.log().contains("--save FILE")).await;
+    eventually!(damaged.log().contains("waits for a majority") && damaged.log().contains("--save FILE"))
+        .await;
     damaged.stop().await;
     whole.stop().await;
 

@@ -39,8 +39,13 @@ impl Simulation {
     /// The offline procedure: stops all members, and restores `size` of them from the newest directory.
     pub(crate) fn accept_loss(&mut self, size: usize) -> Result<Restored, String> {
         (0..HOSTS).for_each(|address| self.shut_down(address));
-        let disks = self.hosts.iter().filter(|host| !host.flags.members.is_empty()).map(|host| host.disk.after_exit());
-        let backup = save_newest(disks.collect()).map_err(|error| format!("the procedure has failed: {error}"))?;
+        let disks = self
+            .hosts
+            .iter()
+            .filter(|host| !host.flags.members.is_empty())
+            .map(|host| host.disk.after_exit());
+        let backup =
+            save_newest(disks.collect()).map_err(|error| format!("the procedure has failed: {error}"))?;
         self.restore_members(&backup, size, BUMP).ok_or_else(|| "the restore has failed".to_owned())
     }
 
@@ -112,7 +117,8 @@ fn save_newest(disks: Vec<Disk>) -> Result<Vec<u8>, Box<dyn Error>> {
     let path = backup_path();
     clock(0).block_on(async {
         let read = disks.into_iter().map(|disk| Remains::read_at(Arc::new(disk)));
-        let newest = read.collect::<Result<Vec<_>, _>>()?.into_iter().max_by_key(|remains| remains.summary.last);
+        let newest =
+            read.collect::<Result<Vec<_>, _>>()?.into_iter().max_by_key(|remains| remains.summary.last);
         newest.ok_or("there is no directory")?.save(&path)?;
         Ok::<(), Box<dyn Error>>(())
     })?;

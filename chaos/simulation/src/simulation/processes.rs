@@ -122,7 +122,8 @@ impl Simulation {
     fn check_log_repairs(&mut self, address: Address) {
         let host = &self.hosts[address];
         if !host.is_damaged && host.node().is_some_and(|node| node.repairs(Part::Log) > 0) {
-            self.violations.push(format!("node {address} has repaired its log, or rejoined, without a reason"));
+            self.violations
+                .push(format!("node {address} has repaired its log, or rejoined, without a reason"));
         }
     }
 
@@ -135,7 +136,8 @@ impl Simulation {
             return;
         }
 
-        let is_refusal = matches!(error, StartError::Refused(FatalError::NotWhole(_)) | StartError::Waiting(_));
+        let is_refusal =
+            matches!(error, StartError::Refused(FatalError::NotWhole(_)) | StartError::Waiting(_));
         if self.may_refuse && is_refusal {
             self.refusals.insert(error.to_string());
         } else if !self.may_fail_to_start(address, error) {

@@ -75,7 +75,10 @@ impl EmbeddedNode {
     /// # Errors
     /// If the directory is locked or unusable, an address can't be listened on, or `stop` is cancelled while the member
     /// waits for its directory.
-    pub(super) async fn open(config: &EmbeddedStorage, stop: &CancellationToken) -> Result<EmbeddedNode, Failure> {
+    pub(super) async fn open(
+        config: &EmbeddedStorage,
+        stop: &CancellationToken,
+    ) -> Result<EmbeddedNode, Failure> {
         let tls = config.tls.as_ref().map(|files| tls(files, &config.directory)).transpose()?;
         etcd_data_dir::reject(&config.directory)?;
         let options = options(config);
@@ -84,7 +87,8 @@ impl EmbeddedNode {
         }
 
         let started = start_node(&options, &InProcessTransport::default(), stop).await;
-        let started = started.ok_or_else(|| failed("stopped while the embedded storage waited for its directory"))?;
+        let started =
+            started.ok_or_else(|| failed("stopped while the embedded storage waited for its directory"))?;
         let node = started.map_err(|error| unusable(&config.directory, &error))?;
         node.forbid_new_members(SINGLE_MEMBER_REASON);
 

@@ -213,7 +213,12 @@ impl Member {
         let peer_routes = peers::routes(member.node.clone());
         for listener in peer_listeners {
             tracing::info!(url = listener.url, "serving members");
-            member.peers.spawn(serve_url(listener, peer_tls.clone(), peer_routes.clone(), member.stopped.clone()));
+            member.peers.spawn(serve_url(
+                listener,
+                peer_tls.clone(),
+                peer_routes.clone(),
+                member.stopped.clone(),
+            ));
         }
         for listener in secure_metrics_listeners {
             let pages = metrics::secure_pages(member.node.clone());

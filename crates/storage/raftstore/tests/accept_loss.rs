@@ -47,7 +47,8 @@ fn damage(directory: &Path, number: usize) {
     let find = |(path, bytes): (PathBuf, Vec<u8>)| {
         Some((bytes.windows(value.len()).position(|window| window == value)?, path, bytes))
     };
-    let (offset, path, mut bytes) = contents_below(&directory.join("log")).into_iter().find_map(find).unwrap();
+    let (offset, path, mut bytes) =
+        contents_below(&directory.join("log")).into_iter().find_map(find).unwrap();
     bytes[offset] ^= 1;
     fs::write(path, bytes).unwrap();
 }
@@ -82,7 +83,8 @@ async fn every_entry_before_the_damage_is_kept_and_no_revision_is_used_again() {
     node.stop().await;
     drop(node);
 
-    let kept: Vec<Vec<u8>> = kept.iter().flat_map(|kept| contents_below(kept)).map(|(_, bytes)| bytes).collect();
+    let kept: Vec<Vec<u8>> =
+        kept.iter().flat_map(|kept| contents_below(kept)).map(|(_, bytes)| bytes).collect();
     assert!(old_log.iter().all(|(_, bytes)| kept.contains(bytes)));
     assert!(matches!(accept_loss(path).await, Err(BackupError::Whole(_))));
 }

@@ -215,7 +215,8 @@ async fn a_single_member_without_its_log_does_not_start() {
     ];
     for (index, lost) in cases.iter().enumerate() {
         match start(lost, 0, 1, &transport).await {
-            Err(StartError::Refused(FatalError::NotWhole(why))) if why.contains("log/ is empty or missing") => {}
+            Err(StartError::Refused(FatalError::NotWhole(why)))
+                if why.contains("log/ is empty or missing") => {}
             other => panic!("case {index}: {other:?}"),
         }
         assert!(lost.log.list().unwrap().is_empty(), "case {index}");

@@ -37,11 +37,8 @@ struct Cluster {
 impl Cluster {
     async fn start(size: usize) -> Cluster {
         let disks = (0..size).map(|_| Disk::default()).collect();
-        let mut cluster = Cluster {
-            transport: InProcessTransport::default(),
-            disks,
-            nodes: vec![None; size],
-        };
+        let mut cluster =
+            Cluster { transport: InProcessTransport::default(), disks, nodes: vec![None; size] };
         for index in 0..size {
             cluster.restart(index).await.unwrap();
         }
@@ -100,7 +97,6 @@ impl Cluster {
         let (name, offset) = self.find_precious(index);
         self.disks[index].log.damage(&name, |bytes| bytes[offset..].fill(0));
     }
-
 }
 
 /// All files of a disk except its state database.
@@ -126,7 +122,9 @@ async fn a_damaged_member_changes_nothing_until_a_majority_gives_it_a_new_id() {
 
     let before = contents(&cluster.disks[damaged]);
     cluster.restart(lagging).await.unwrap();
-    let StartError::Waiting(advice) = cluster.restart(damaged).await.unwrap_err() else { panic!("it has not waited") };
+    let StartError::Waiting(advice) = cluster.restart(damaged).await.unwrap_err() else {
+        panic!("it has not waited")
+    };
     for words in ["is damaged at byte", "waits for a majority", "pintle ctl accept-loss"] {
         assert!(advice.contains(words), "{words} is missing in: {advice}");
     }

@@ -144,7 +144,8 @@ impl Mishaps {
     /// The operator does what the members say, if their directories can't return.
     fn follow_messages(&mut self) {
         for (address, message) in self.simulation().exits.clone() {
-            if message.contains("was removed from the cluster") || message.contains("move all its files away") {
+            if message.contains("was removed from the cluster") || message.contains("move all its files away")
+            {
                 self.simulation().count("RemovedDirectories");
                 let disk = self.hidden.remove(&address).unwrap_or_default();
                 self.restart_with(address, disk);

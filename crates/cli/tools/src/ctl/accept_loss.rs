@@ -13,10 +13,13 @@ use std::path::{Path, PathBuf};
 pub(super) fn run(args: &AcceptLossArgs) -> Result<(), Failure> {
     let scratch = args.scratch.as_deref();
     match (args.directories.clone(), args.save.clone()) {
-        (_, Some(file)) if file.symlink_metadata().is_ok() => {
-            Err(Failure::with_help(format!("{} exists already", file.display()), "choose a new file for --save"))
+        (_, Some(file)) if file.symlink_metadata().is_ok() => Err(Failure::with_help(
+            format!("{} exists already", file.display()),
+            "choose a new file for --save",
+        )),
+        (directories, Some(file)) => {
+            in_scratch(scratch, move |scratch| save_newest(&directories, &file, scratch))?
         }
-        (directories, Some(file)) => in_scratch(scratch, move |scratch| save_newest(&directories, &file, scratch))?,
         (directories, None) if directories.len() == 1 => {
             in_scratch(scratch, move |scratch| restore_in_place(&directories[0], scratch))
         }
@@ -29,9 +32,14 @@ pub(super) fn run(args: &AcceptLossArgs) -> Result<(), Failure> {
 
 fn restore_in_place(directory: &Path, scratch: &Path) -> Result<(), BackupError> {
     let mut print = |summary: &Summary| print_table(std::slice::from_ref(summary));
-    let Accepted { restored, kept } = backup::accept_loss(directory, scratch, &mut print, &mut progress::of_stages())?;
+    let Accepted { restored, kept } =
+        backup::accept_loss(directory, scratch, &mut print, &mut progress::of_stages())?;
 
-    outln!("Restored {} keys as of revision {}. Later writes are lost.", restored.records, restored.backed_up);
+    outln!(
+        "Restored {} keys as of revision {}. Later writes are lost.",
+        restored.records,
+        restored.backed_up
+    );
     outln!("The old files are in these directories; delete them once you miss nothing:");
     for directory in kept {
         outln!("  {}", directory.display());
@@ -41,7 +49,11 @@ fn restore_in_place(directory: &Path, scratch: &Path) -> Result<(), BackupError>
 }
 
 /// The inner error is one of the choice of directories.
-fn save_newest(directories: &[PathBuf], file: &Path, scratch: &Path) -> Result<Result<(), Failure>, BackupError> {
+fn save_newest(
+    directories: &[PathBuf],
+    file: &Path,
+    scratch: &Path,
+) -> Result<Result<(), Failure>, BackupError> {
     let mut summaries = Vec::new();
     let mut newest: Option<Remains> = None;
     for directory in directories {
@@ -55,7 +67,8 @@ fn save_newest(directories: &[PathBuf], file: &Path, scratch: &Path) -> Result<R
 
     let identities = summaries.iter().filter_map(|summary| summary.identity.as_ref());
     if identities.map(|identity| identity.cluster).collect::<BTreeSet<u64>>().len() > 1 {
-        let problem = "the directories belong to different clusters, so none is the newest; nothing was saved";
+        let problem =
+            "the directories belong to different clusters, so none is the newest; nothing was saved";
         return Ok(Err(Failure::with_help(problem, "name only the directories of one cluster")));
     }
 
@@ -70,7 +83,9 @@ fn print_table(summaries: &[Summary]) {
     for Summary { path, identity, flaw, last, revision, keys, .. } in summaries {
         table.row(vec![
             path.display().to_string(),
-            identity.as_ref().map_or_else(|| "unknown".to_owned(), |identity| format!("{:x}", identity.cluster)),
+            identity
+                .as_ref()
+                .map_or_else(|| "unknown".to_owned(), |identity| format!("{:x}", identity.cluster)),
             if flaw.is_none() { "yes" } else { "no" }.to_owned(),
             describe_entry(*last),
             revision.to_string(),
@@ -95,9 +110,10 @@ fn print_next_steps(saved: &Summary, compared: usize, file: &Path) {
         );
     }
 
-    let urls = saved.members.values().flat_map(|member| {
-        member.peer_urls.iter().map(|url| format!("{}={url}", member.name))
-    });
+    let urls = saved
+        .members
+        .values()
+        .flat_map(|member| member.peer_urls.iter().map(|url| format!("{}={url}", member.name)));
     outln!("\nKeep all members stopped, and restore each of them from this backup:");
     outln!("  pintle ctl snapshot restore {} --data-dir NEW_DIR \\", file.display());
     outln!("      --name NAME --initial-advertise-peer-urls PEER_URL \\");

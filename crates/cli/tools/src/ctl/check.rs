@@ -43,7 +43,9 @@ pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
 
     print(&report, format);
     if report.summary.flaw.is_some() {
-        Err(failed("the directory is not whole; its member needs a majority of the others, or `pintle ctl accept-loss`"))
+        Err(failed(
+            "the directory is not whole; its member needs a majority of the others, or `pintle ctl accept-loss`",
+        ))
     } else if !report.is_good() {
         Err(failed("some files are damaged; the member repairs them from its other files"))
     } else {

@@ -49,7 +49,8 @@ pub fn accept_loss(
     let backup = path.join(BACKUP);
 
     if !(backup.exists() && path.join(UNFINISHED).exists()) {
-        let remains = Remains::read_at(Arc::new(StoppedDataDir::open(Arc::clone(&directory), scratch, progress)?))?;
+        let remains =
+            Remains::read_at(Arc::new(StoppedDataDir::open(Arc::clone(&directory), scratch, progress)?))?;
         on_read(&remains.summary);
         check_is_needed(&remains.summary)?;
         remains.save(&backup)?;
@@ -92,7 +93,8 @@ fn move_aside(data_dir: &Path) -> io::Result<Vec<PathBuf>> {
     restore_guard::unmark_restored(data_dir)?;
 
     let mut own_names = restore_guard::names(data_dir)?;
-    own_names.retain(|name| [MEMBER_FILE, MEMBER_COPY, WITNESS_FILE, GUARD_DIRECTORY].contains(&name.as_str()));
+    own_names
+        .retain(|name| [MEMBER_FILE, MEMBER_COPY, WITNESS_FILE, GUARD_DIRECTORY].contains(&name.as_str()));
     let mut moves = vec![(data_dir.to_owned(), own_names)];
     for directory in PARTS.map(|part| data_dir.join(part)) {
         let mut names = restore_guard::names(&directory)?;

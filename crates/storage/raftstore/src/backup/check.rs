@@ -141,10 +141,15 @@ impl Checker {
             self.note("state", FileCondition::Damaged(reason));
         }
         for unusable in state.unusable_databases() {
-            self.note("state", match unusable {
-                UnusableDatabase::Damaged(reason) => FileCondition::Damaged(reason.clone()),
-                UnusableDatabase::Incomplete => FileCondition::Unfinished("a database is incomplete".to_owned()),
-            });
+            self.note(
+                "state",
+                match unusable {
+                    UnusableDatabase::Damaged(reason) => FileCondition::Damaged(reason.clone()),
+                    UnusableDatabase::Incomplete => {
+                        FileCondition::Unfinished("a database is incomplete".to_owned())
+                    }
+                },
+            );
         }
 
         if let Some(revision) = state.revision_in_database() {

@@ -127,7 +127,8 @@ impl Remains {
 
     fn write(&self, path: &Path) -> Result<(), BackupError> {
         let failed = |source| SnapshotError::Io { file: path.display().to_string(), source };
-        let file = file_options().read(true).write(true).create(true).truncate(true).open(path).map_err(failed)?;
+        let file =
+            file_options().read(true).write(true).create(true).truncate(true).open(path).map_err(failed)?;
         self.store.stream_snapshot(&mut |bytes, offset| file.write_all_at(bytes, offset).map_err(failed))?;
 
         let size = file.metadata().map_err(failed)?.len();
@@ -137,7 +138,10 @@ impl Remains {
 }
 
 /// Reads the log and the state as a start does. Blocks.
-pub(super) fn read_files(data_dir: &Arc<dyn DataDir>, member_file: &MemberFile) -> Result<FoundFiles, StartError> {
+pub(super) fn read_files(
+    data_dir: &Arc<dyn DataDir>,
+    member_file: &MemberFile,
+) -> Result<FoundFiles, StartError> {
     let options = store::Options {
         volume: data_dir.volume(CACHE_BYTES)?,
         snapshots: data_dir.snapshot_files()?,

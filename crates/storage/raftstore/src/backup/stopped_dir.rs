@@ -136,7 +136,9 @@ fn copy_directory(from: &Path, to: &Path, depth: usize, on_copied: &mut dyn FnMu
         let entry = entry?;
         let target = to.join(entry.file_name());
         match entry.file_type()? {
-            kind if kind.is_dir() && depth > 0 => copy_directory(&entry.path(), &target, depth - 1, on_copied)?,
+            kind if kind.is_dir() && depth > 0 => {
+                copy_directory(&entry.path(), &target, depth - 1, on_copied)?
+            }
             kind if kind.is_file() => {
                 let mut target = file_options().write(true).create_new(true).open(target)?;
                 on_copied(io::copy(&mut fs::File::open(entry.path())?, &mut target)?);

@@ -219,12 +219,8 @@ mod tests {
 
     const FILE_BYTES: u64 = 64 << 10;
     const NEEDED: [&str; 4] = ["history/key", "log/1.log", "snapshots/1", "state/state-1/db"];
-    const SET_ASIDE: [&str; 4] = [
-        "log/1.log.damaged",
-        "snapshots/damaged",
-        "state/damaged/db",
-        "state/state-2.damaged/db",
-    ];
+    const SET_ASIDE: [&str; 4] =
+        ["log/1.log.damaged", "snapshots/damaged", "state/damaged/db", "state/state-2.damaged/db"];
     const HISTORY: [&str; 10] = [
         "history/snapshots/00000000000001-a/000000",
         "history/segments/000000000000/00000000000001",

@@ -94,11 +94,15 @@ impl FoundLog {
     /// # Errors
     /// [`OpenError::Io`].
     pub fn drop_damaged(self, empty: &HardState) -> Result<FoundLog, OpenError> {
-        assert!(self.damaged_through().is_some(), "the damaged segments may have entries that no snapshot has");
+        assert!(
+            self.damaged_through().is_some(),
+            "the damaged segments may have entries that no snapshot has"
+        );
         let last_dropped = match self.first_entry_after_damage().and(self.last_damaged_segment()) {
             Some(damaged) => damaged,
             None => {
-                let newest = self.numbers.last().copied().max(self.last_damaged_segment()).unwrap_or_default();
+                let newest =
+                    self.numbers.last().copied().max(self.last_damaged_segment()).unwrap_or_default();
                 write_empty_segment(&*self.files, newest + 1, empty).map_err(OpenError::io(REPLACEMENT))?;
                 newest
             }

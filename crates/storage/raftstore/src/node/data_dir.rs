@@ -1,7 +1,7 @@
 //! Persistent storage of a member: a data directory on disk or, in simulations, memory with injected faults.
 
-use super::{Part, restore_guard};
 use super::local_data_dir::LocalDataDir;
+use super::{Part, restore_guard};
 use crate::disk::{SledVolume, Volume};
 use crate::files::{Expendable, Files, Room, RoomMade, SystemFiles, reserve};
 use std::fmt::Debug;

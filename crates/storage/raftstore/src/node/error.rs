@@ -196,7 +196,9 @@ pub enum FatalError {
     #[error("{0}")]
     NotWhole(String),
     /// The member has given up its ID, and only a start can get a new one.
-    #[error("the data directory of member {member:x} is empty or outdated, so it restarts to rejoin with a new ID")]
+    #[error(
+        "the data directory of member {member:x} is empty or outdated, so it restarts to rejoin with a new ID"
+    )]
     Outdated {
         /// The old member ID.
         member: u64,

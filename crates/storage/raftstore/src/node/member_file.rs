@@ -129,7 +129,9 @@ mod state_fields {
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<State, D::Error> {
         Ok(match Fields::deserialize(deserializer)? {
             Fields { lost: true, alone: true, .. } => State::Contested,
-            Fields { lost: true, .. } | Fields { doubt: Some(Doubt { is_damage: true }), .. } => State::Rejoining,
+            Fields { lost: true, .. } | Fields { doubt: Some(Doubt { is_damage: true }), .. } => {
+                State::Rejoining
+            }
             Fields { alone: true, .. } => State::Alone,
             Fields { unproven: true, .. } => State::New,
             Fields { .. } => State::Member,
@@ -448,13 +450,7 @@ mod tests {
         assert_eq!((read(&files).identity(), read(&files).state()), (None, State::New));
 
         let files = written();
-        for state in [
-            State::New,
-            State::Member,
-            State::Alone,
-            State::Contested,
-            State::Rejoining,
-        ] {
+        for state in [State::New, State::Member, State::Alone, State::Contested, State::Rejoining] {
             read(&files).write_identity(&identity(), state).unwrap();
 
             let file = read(&files.after_power_loss(|| false));
@@ -507,8 +503,10 @@ mod tests {
     #[test]
     fn only_a_doubt_after_damage_makes_a_member_of_an_earlier_release_rejoin() {
         for (is_damage, state) in [(true, State::Rejoining), (false, State::Member)] {
-            let doubt = format!(r#"{{"through": {{"term": 2, "index": {}}}, "is_damage": {is_damage}}}"#, u64::MAX);
-            let earlier = format!(r#"{{"format": 2, "cluster": "c", "member": "a", "token": "t", "doubt": {doubt}}}"#);
+            let doubt =
+                format!(r#"{{"through": {{"term": 2, "index": {}}}, "is_damage": {is_damage}}}"#, u64::MAX);
+            let earlier =
+                format!(r#"{{"format": 2, "cluster": "c", "member": "a", "token": "t", "doubt": {doubt}}}"#);
             let files = MemoryFiles::new();
             files.create(MEMBER_FILE, 0).unwrap().write_at(earlier.as_bytes(), 0).unwrap();
             assert_eq!(read(&files).state(), state);

@@ -129,7 +129,8 @@ impl Node {
 
         let known = self.inner.member(id).ok_or(NodeError::MemberNotFound)?.member;
         let max_cluster_version = self.max_cluster_version();
-        let announced = Member { name: name.to_owned(), client_urls, max_cluster_version, claimant: 0, ..known.clone() };
+        let announced =
+            Member { name: name.to_owned(), client_urls, max_cluster_version, claimant: 0, ..known.clone() };
         if announced == known {
             return Ok(());
         }

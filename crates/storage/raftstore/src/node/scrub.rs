@@ -7,9 +7,9 @@
 //! | a snapshot | set aside; `retention` writes a new one from the state |
 //! | the log, the state database | the member freezes, and its next start repairs them, see `recovery` |
 
-use super::{FatalError, Inner};
 use super::member_file::{Owner, RecordedPeers};
 use super::repairs::Part;
+use super::{FatalError, Inner};
 use crate::executor;
 use crate::files::is_media_error;
 use crate::log::{self, EntryId, Scrubbed};

@@ -20,7 +20,9 @@ pub(crate) enum Gap {
     DamagedLog,
     #[error("neither its state database nor a snapshot reaches entry {0}, after which its log begins")]
     StateBehind(u64),
-    #[error("its state has entry {0}, which its log lacks, as after a copy of a running member or over a used directory")]
+    #[error(
+        "its state has entry {0}, which its log lacks, as after a copy of a running member or over a used directory"
+    )]
     StateAhead(EntryId),
 }
 
@@ -104,7 +106,12 @@ pub(crate) fn begin_after_state(log: &mut Log, applied: EntryId, done: Callback)
     }
 
     if let Some((first, last)) = log.range().filter(|_| !is_continued) {
-        tracing::warn!(first, last, applied = applied.index, "dropped log entries that don't continue the state");
+        tracing::warn!(
+            first,
+            last,
+            applied = applied.index,
+            "dropped log entries that don't continue the state"
+        );
         // A failure is final for the whole log, so `done` gets it.
         log.truncate(first, Box::new(|_: Result<(), LogError>| ()));
     }

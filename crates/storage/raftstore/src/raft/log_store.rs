@@ -1,9 +1,9 @@
 //! Adapter from the log to openraft's log storage.
 
 use super::codec::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id};
+use super::continuation::read_id;
 use super::log_identity::LogIdentity;
 use super::log_position::{LogPosition, SharedPosition};
-use super::continuation::read_id;
 use super::state_machine::entry_id;
 use super::term_nonces::TermNonces;
 use super::types::{Config, Entry, LogId, Vote};

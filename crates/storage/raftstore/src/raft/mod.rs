@@ -24,8 +24,8 @@ mod network;
 mod peers;
 mod pre_votes;
 mod proposal_queue;
-mod role_changes;
 mod replay;
+mod role_changes;
 mod snapshot_receiver;
 mod snapshot_sender;
 mod state_machine;
@@ -33,9 +33,11 @@ mod term_nonces;
 mod types;
 
 pub(crate) use codec::{read_member, wire_member};
-pub(crate) use continuation::{Gap, begin_after_state, find_gap, has_other_members, latest_vote, logged_state, state_after};
 pub use consensus::{
     Consensus, ConsensusError, DiskStall, Leadership, LogFault, MemberStatus, Progress, RaftTimeouts,
+};
+pub(crate) use continuation::{
+    Gap, begin_after_state, find_gap, has_other_members, latest_vote, logged_state, state_after,
 };
 pub use disk_quota::{DiskQuota, ReservedSpace};
 pub(crate) use initial_state::{InitialRaftState, members};

@@ -5,11 +5,11 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use pintle_wire::pintle::history;
 use pintle_wire::pintle::peer::{
-    AppendRequest, AppendResponse, ChangeMembershipRequest, ChangeMembershipResponse,
-    HashRequest, HashResponse, InstallSnapshotRequest, InstallSnapshotResponse, IntroduceResponse,
-    KeepAliveRequest, KeepAliveResponse, LeadRequest, LeadResponse, MembersResponse, ProposeRequest,
-    ProposeResponse, ReadIndexRequest, ReadIndexResponse, TimeToLiveRequest,
-    TimeToLiveResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendRequest, AppendResponse, ChangeMembershipRequest, ChangeMembershipResponse, HashRequest,
+    HashResponse, InstallSnapshotRequest, InstallSnapshotResponse, IntroduceResponse, KeepAliveRequest,
+    KeepAliveResponse, LeadRequest, LeadResponse, MembersResponse, ProposeRequest, ProposeResponse,
+    ReadIndexRequest, ReadIndexResponse, TimeToLiveRequest, TimeToLiveResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use std::fmt::Debug;
 use std::sync::Arc;

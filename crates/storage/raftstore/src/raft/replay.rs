@@ -30,7 +30,8 @@ pub(crate) fn replay_intact_entries(log: &FoundLog, store: &Store) -> io::Result
             let batch = run.read(range.clone(), BATCH_BYTES)?;
             range.start = batch.last().ok_or(io::ErrorKind::UnexpectedEof)?.index + 1;
 
-            let entries = batch.into_iter().map(|entry| Ok(committed_entry(decode_entry(entry.payload)?, false)));
+            let entries =
+                batch.into_iter().map(|entry| Ok(committed_entry(decode_entry(entry.payload)?, false)));
             let entries = store.decode(entries.collect::<io::Result<Vec<_>>>()?).map_err(io::Error::other)?;
             store.apply_batch(entries).map_err(io::Error::other)?;
         }

@@ -44,8 +44,8 @@ use metadata::DiskMetadata;
 use parking_lot::{Mutex, RwLock};
 use queue::{Item, Queue, QueueBounds};
 use std::io;
-use std::sync::{Arc, OnceLock};
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use writer::{Driver, Writer};
 

@@ -28,7 +28,8 @@ pub(crate) fn unfinished_names(files: &dyn Files) -> Result<Vec<String>, Snapsho
 
 /// Removes the files that have no final name.
 pub(crate) fn remove_unfinished(files: &dyn Files) -> Result<(), SnapshotError> {
-    let remove = |name: String| files.remove(&name).map_err(|source| SnapshotError::Io { file: name, source });
+    let remove =
+        |name: String| files.remove(&name).map_err(|source| SnapshotError::Io { file: name, source });
     unfinished_names(files)?.into_iter().try_for_each(remove)
 }
 

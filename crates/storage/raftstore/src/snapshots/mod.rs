@@ -15,8 +15,8 @@ mod receive;
 
 pub use directory::verify;
 pub(crate) use directory::{
-    complete_names, older, read_header, remove_unfinished, rename, set_aside, sync_and_prune, unfinished_names,
-    verify_part, write,
+    complete_names, older, read_header, remove_unfinished, rename, set_aside, sync_and_prune,
+    unfinished_names, verify_part, write,
 };
 pub(crate) use format::{MAGIC, Sink, SnapshotHeader, SnapshotWriter};
 pub(crate) use read::{length, read};

@@ -176,7 +176,12 @@ impl Store {
         FoundState::read(options)?.open()
     }
 
-    fn start(state: StoreState, newest: Option<SnapshotFile>, counters: Arc<Counters>, options: Options) -> Store {
+    fn start(
+        state: StoreState,
+        newest: Option<SnapshotFile>,
+        counters: Arc<Counters>,
+        options: Options,
+    ) -> Store {
         let shared = Arc::new(Shared::new(state, counters, options));
         let compaction_gc = CompactionGc::start(Arc::clone(&shared));
 

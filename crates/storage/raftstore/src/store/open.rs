@@ -148,7 +148,9 @@ impl FoundState {
         let of_database = self.database_error().filter(|error| !error.is_read());
         let is_of_system = |error: &&SnapshotError| matches!(error, SnapshotError::Io { source, .. } if !is_media_error(source));
         let of_snapshot = || self.unusable_snapshots.iter().map(|(_, error)| error).find(is_of_system);
-        of_database.map(|error| format!("state/: {error}")).or_else(|| Some(format!("snapshots/{}", of_snapshot()?)))
+        of_database
+            .map(|error| format!("state/: {error}"))
+            .or_else(|| Some(format!("snapshots/{}", of_snapshot()?)))
     }
 
     /// Describes each file that can't be used.
@@ -159,7 +161,9 @@ impl FoundState {
         });
         let databases = damaged.chain(self.database_error().map(DiskError::to_string));
         let databases = databases.map(|reason| format!("the state database: {reason}"));
-        databases.chain(self.unusable_snapshots.iter().map(|(_, error)| format!("snapshots/{error}"))).collect()
+        databases
+            .chain(self.unusable_snapshots.iter().map(|(_, error)| format!("snapshots/{error}")))
+            .collect()
     }
 
     /// Sets damaged files aside, removes incomplete ones, and builds a new database if a snapshot is ahead. Blocks.
@@ -181,7 +185,11 @@ impl FoundState {
             (Some(snapshot), database) => {
                 let state = from_snapshot(&options, &counters, snapshot)?;
                 database.inspect(|outdated| outdated.records.abandon());
-                tracing::info!(snapshot = snapshot.name, revision = snapshot.revision, "state loaded from a snapshot");
+                tracing::info!(
+                    snapshot = snapshot.name,
+                    revision = snapshot.revision,
+                    "state loaded from a snapshot"
+                );
                 state
             }
             (None, Some(database)) => {
@@ -223,7 +231,9 @@ impl FoundState {
         for name in snapshots::complete_names(&*files)? {
             // The scrub verifies a snapshot that this start does not need.
             let read = match snapshots::read_header(&*files, &name) {
-                Ok(snapshot) if Some(snapshot.entry_id.index) > in_database => snapshots::verify(&*files, &name),
+                Ok(snapshot) if Some(snapshot.entry_id.index) > in_database => {
+                    snapshots::verify(&*files, &name)
+                }
                 read => read,
             };
 

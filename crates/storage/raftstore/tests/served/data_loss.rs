@@ -201,13 +201,19 @@ async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
     members.restart(follower).await;
     let old = members.id(follower);
     let outdated = tokio::time::timeout(TIMEOUT, members.node(follower).failure()).await.unwrap();
-    assert!(matches!(outdated, FatalError::Outdated { .. }) && outdated.is_repaired_by_restart(), "{outdated}");
+    assert!(
+        matches!(outdated, FatalError::Outdated { .. }) && outdated.is_repaired_by_restart(),
+        "{outdated}"
+    );
 
     // It remembers that, and no longer counts for the quorum.
     members.stop(follower).await;
     let before = contents_below(&path);
     let error = start_error(&members, follower, |_| {}).await;
-    assert!(matches!(&error, StartError::Waiting(advice) if advice.contains("waits for a majority")), "{error}");
+    assert!(
+        matches!(&error, StartError::Waiting(advice) if advice.contains("waits for a majority")),
+        "{error}"
+    );
     assert!(contents_below(&path) == before);
 
     // Only an empty directory needs a word from the operator.
@@ -286,8 +292,12 @@ async fn only_one_directory_can_claim_an_id() {
     let id = eventually!(leader.add_member(peer_urls.clone(), true).await).await;
 
     let is_accepted = async |claimant| {
-        let member = Member { id, peer_urls: peer_urls.clone(), understands: 4, claimant, ..Member::default() };
-        let request = ChangeMembershipRequest { change: Some(Change::Update(member)), updated: MemberPart::Attributes.into() };
+        let member =
+            Member { id, peer_urls: peer_urls.clone(), understands: 4, claimant, ..Member::default() };
+        let request = ChangeMembershipRequest {
+            change: Some(Change::Update(member)),
+            updated: MemberPart::Attributes.into(),
+        };
         leader.change_for_peer(request).await.unwrap().refused.is_empty()
     };
     assert_eq!([is_accepted(7).await, is_accepted(8).await, is_accepted(7).await], [true, false, true]);

@@ -7,8 +7,8 @@ use pintle_raftstore::raft::{Member, Peer, PeerError, Rejection, Transport};
 use pintle_raftstore::serve::AllowedClients;
 use pintle_testkit::pki::Authority;
 use pintle_wire::pintle::peer::{
-    ChangeMembershipRequest, HashRequest, ProposeRequest, ReadIndexRequest,
-    VoteRequest, change_membership_request::Change,
+    ChangeMembershipRequest, HashRequest, ProposeRequest, ReadIndexRequest, VoteRequest,
+    change_membership_request::Change,
 };
 use pintle_wire::pintle::raft::{LogId, Vote};
 use std::sync::Arc;

@@ -311,4 +311,3 @@ async fn a_snapshot_ahead_of_the_log_needs_no_operator_beside_a_healthy_majority
     let read = eventually!(members.node(follower).range(&get("key")).await).await;
     assert_eq!(read.kvs[0].value, "latest");
 }
-

@@ -122,4 +122,3 @@ fn an_interrupted_removal_brings_no_deleted_key_back() {
         world.check(&world.open().unwrap(), &format!("after {batches} batches"));
     }
 }
-

@@ -80,12 +80,7 @@ impl SledVolume {
         fs::create_dir_all(directory)?;
         let cache_bytes = cache_bytes.max(CACHE_MIN);
         let handle = Arc::new(fs::File::open(directory)?);
-        Ok(SledVolume {
-            directory: directory.to_owned(),
-            handle,
-            cache_bytes,
-            value_files: Mutex::default(),
-        })
+        Ok(SledVolume { directory: directory.to_owned(), handle, cache_bytes, value_files: Mutex::default() })
     }
 
     /// Numbers of the existing disks, in order.

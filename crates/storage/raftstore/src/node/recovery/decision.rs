@@ -180,7 +180,9 @@ pub fn decide(state: State, facts: &Facts, event: Event<'_>) -> (State, Action) 
         Event::Starting(survey) => check_membership(state, facts, survey, Action::Continue),
         Event::Inspected(directory, survey) => start(state, facts, directory, survey),
         Event::Surveyed(survey) => go_on(state, facts, survey),
-        Event::NotContacted | Event::Contacted => found_alone(state, facts, matches!(event, Event::Contacted)),
+        Event::NotContacted | Event::Contacted => {
+            found_alone(state, facts, matches!(event, Event::Contacted))
+        }
         Event::AddingMember if state == State::Alone => (State::Member, Action::Continue),
         // Row 5.
         Event::LogReverted if state == State::Member => (State::Rejoining, Action::Restart),
@@ -198,20 +200,34 @@ pub fn decide(state: State, facts: &Facts, event: Event<'_>) -> (State, Action) 
 fn assert_invariants(state: State, event: Event<'_>, next: State, action: Action) {
     let gets_id = matches!(action, Action::Replace(_) | Action::Claim(_) | Action::Adopt(_));
     if gets_id {
-        let (Event::Inspected(_, survey) | Event::Surveyed(survey)) = event else { panic!("only a survey gives an ID") };
+        let (Event::Inspected(_, survey) | Event::Surveyed(survey)) = event else {
+            panic!("only a survey gives an ID")
+        };
         assert!(survey.reports.iter().any(|report| report.is_confirmed), "only a majority gives an ID");
     }
 
     match action {
-        Action::Found => assert!(!state.is_in_raft() && state != State::Rejoining, "a directory founds one cluster"),
-        Action::Replace(_) => assert_eq!(next, State::Rejoining, "a rejoin is stored before it has any effect"),
-        Action::Adopt(_) => assert!(!state.is_in_raft(), "a directory gives up its ID before it gets another"),
-        _ => assert!(state.is_in_raft() || !next.is_in_raft(), "a member votes only after it has founded or adopted"),
+        Action::Found => {
+            assert!(!state.is_in_raft() && state != State::Rejoining, "a directory founds one cluster")
+        }
+        Action::Replace(_) => {
+            assert_eq!(next, State::Rejoining, "a rejoin is stored before it has any effect")
+        }
+        Action::Adopt(_) => {
+            assert!(!state.is_in_raft(), "a directory gives up its ID before it gets another")
+        }
+        _ => assert!(
+            state.is_in_raft() || !next.is_in_raft(),
+            "a member votes only after it has founded or adopted"
+        ),
     }
 
     if let Event::Inspected(Directory::NoLog | Directory::Damaged | Directory::Mixed, _) = event {
         let changes_nothing = next == state && matches!(action, Action::Wait(_) | Action::Refuse(_));
-        assert!(changes_nothing || gets_id, "without a majority, a directory that is not whole stays as it is");
+        assert!(
+            changes_nothing || gets_id,
+            "without a majority, a directory that is not whole stays as it is"
+        );
     }
 }
 
@@ -230,7 +246,9 @@ fn start(state: State, facts: &Facts, directory: Directory, survey: &Survey) -> 
         // The flags of a founder name nobody whom it could ask. It can only wait to be contacted.
         Directory::Empty if facts.is_founder() => (state, Action::Continue),
         // As in etcd, a member that is to join a cluster exits if it finds none.
-        Directory::Empty if facts.is_added && !survey.lists(facts.address) => (state, Action::Refuse(Refusal::NotAdded)),
+        Directory::Empty if facts.is_added && !survey.lists(facts.address) => {
+            (state, Action::Refuse(Refusal::NotAdded))
+        }
         Directory::Empty => match join(state, facts, facts.may_replace, survey) {
             // It runs without an ID, so that the other new members can count it.
             (State::New, Action::Wait(_)) => (State::New, Action::Continue),
@@ -350,8 +368,12 @@ fn found_alone(state: State, facts: &Facts, is_contacted: bool) -> (State, Actio
         (State::New, false) => (State::Alone, Action::Found),
         // An operator has stopped the other cluster, and so has chosen this one.
         (State::Contested, false) if facts.has_data => (State::Alone, Action::Found),
-        (State::New | State::Contested, true) if !facts.has_data => (State::Contested, Action::Refuse(Refusal::NoPeers)),
-        (State::New | State::Contested | State::Alone, true) => (State::Contested, Action::Refuse(Refusal::SecondCluster)),
+        (State::New | State::Contested, true) if !facts.has_data => {
+            (State::Contested, Action::Refuse(Refusal::NoPeers))
+        }
+        (State::New | State::Contested | State::Alone, true) => {
+            (State::Contested, Action::Refuse(Refusal::SecondCluster))
+        }
         _ => (state, Action::Continue),
     }
 }

@@ -22,10 +22,7 @@ struct Fenced<T: ?Sized> {
 impl Recovery {
     /// The data directory, for everything that the member writes after it has its `member.json`.
     pub(in crate::node) fn fenced_data_dir(&self) -> Arc<dyn DataDir> {
-        Arc::new(Fenced {
-            inner: Arc::clone(&self.data_dir),
-            member_file: Arc::clone(&self.member_file),
-        })
+        Arc::new(Fenced { inner: Arc::clone(&self.data_dir), member_file: Arc::clone(&self.member_file) })
     }
 }
 
@@ -34,7 +31,6 @@ impl<T: ?Sized> Fenced<T> {
         self.member_file.check_owner()?;
         Ok(&self.inner)
     }
-
 }
 
 impl Fenced<dyn DataDir> {

@@ -132,9 +132,12 @@ impl Inner {
     /// After an I/O error nothing shows that a file is deleted, or that the directory is whole.
     async fn check_files(self: &Arc<Self>) -> Event<'static> {
         let holds = |checked: io::Result<bool>| {
-            checked.inspect_err(|error| tracing::warn!(%error, "can't check the files of the damaged member")).unwrap_or(false)
+            checked
+                .inspect_err(|error| tracing::warn!(%error, "can't check the files of the damaged member"))
+                .unwrap_or(false)
         };
-        let deleted = self.on_disk(|inner| Ok(inner.log_reader.has_deleted_files()? || inner.store.has_deleted_files()?));
+        let deleted = self
+            .on_disk(|inner| Ok(inner.log_reader.has_deleted_files()? || inner.store.has_deleted_files()?));
         let has_deleted_files = holds(deleted.await);
         Event::LeftRaft { has_deleted_files, is_whole: holds(self.on_disk(Inner::is_whole).await) }
     }
@@ -148,7 +151,8 @@ impl Inner {
         }
 
         let snapshot = self.store.newest_snapshot();
-        let snapshot = snapshot.filter(|file| file.is_deleted().is_ok_and(|is_deleted| !is_deleted) && file.verify().is_ok());
+        let snapshot = snapshot
+            .filter(|file| file.is_deleted().is_ok_and(|is_deleted| !is_deleted) && file.verify().is_ok());
         let member = self.member_file.contents();
         let log = read_log(&*self.data_dir, &member, self.resource_limits.log).map_err(io::Error::other)?;
         Ok(Flaw::of_log(&log, snapshot.map(|file| file.entry_id), &member)?.is_none())

@@ -110,7 +110,8 @@ impl Recovery {
 
     /// Records this directory as the owner of an unused ID. The next survey shows whether that has happened.
     pub(super) async fn claim(&self, key: MemberKey, survey: &Survey) -> Result<(), PeerError> {
-        let claimant = self.member_file.contents().claimant.expect("a directory stores its number before it claims");
+        let claimant =
+            self.member_file.contents().claimant.expect("a directory stores its number before it claims");
         let member = raft_wire::Member {
             id: key.member,
             name: self.options.name.clone(),
@@ -182,4 +183,3 @@ fn listing(member: &raft_wire::Member) -> Listing {
         claimant: Some(member.claimant).filter(|claimant| *claimant != 0),
     }
 }
-

@@ -47,7 +47,10 @@ impl Flaw {
     }
 
     /// The flaw that `member.json` and the names of the files show. It creates no directory, and opens no database. Blocks.
-    pub(crate) fn of_names(data_dir: &dyn DataDir, member_file: &MemberFile) -> Result<Option<Flaw>, DataDirError> {
+    pub(crate) fn of_names(
+        data_dir: &dyn DataDir,
+        member_file: &MemberFile,
+    ) -> Result<Option<Flaw>, DataDirError> {
         if member_file.identity().is_none() {
             for part in [Part::Log, Part::Snapshot, Part::State] {
                 if !data_dir.names(part)?.is_empty() {
@@ -66,7 +69,11 @@ impl Flaw {
     }
 
     /// The flaw of a log beside the state whose last entry is `applied`.
-    pub(super) fn of_log(log: &FoundLog, applied: Option<EntryId>, member: &MemberJson) -> io::Result<Option<Flaw>> {
+    pub(super) fn of_log(
+        log: &FoundLog,
+        applied: Option<EntryId>,
+        member: &MemberJson,
+    ) -> io::Result<Option<Flaw>> {
         if log.is_empty() && (applied.is_some() || !log.damage().is_empty()) {
             return Ok(Some(Flaw::NoLog));
         }
@@ -132,7 +139,11 @@ impl FoundFiles {
 }
 
 /// Reads the log of a directory. Blocks.
-pub(super) fn read_log(data_dir: &dyn DataDir, member: &MemberJson, options: log::Options) -> Result<FoundLog, StartError> {
+pub(super) fn read_log(
+    data_dir: &dyn DataDir,
+    member: &MemberJson,
+    options: log::Options,
+) -> Result<FoundLog, StartError> {
     let witness = WitnessLocation { directory: data_dir.files(), is_expected: member.witness };
     let mut log = FoundLog::read(data_dir.log_files()?, Some(witness), options)?;
     if member.log {

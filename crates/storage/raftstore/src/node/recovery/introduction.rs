@@ -40,9 +40,12 @@ impl Inner {
         }
 
         // Use the applied membership: one that is only in the log may still be dropped.
-        let (_, membership) = self.store.membership().ok_or_else(|| unavailable("it does not know any members"))?;
+        let (_, membership) =
+            self.store.membership().ok_or_else(|| unavailable("it does not know any members"))?;
         let confirmed = members(membership).map_err(unavailable)?;
-        Ok(MembersResponse { members: confirmed.iter().map(|(id, member)| wire_member(*id, member)).collect() })
+        Ok(MembersResponse {
+            members: confirmed.iter().map(|(id, member)| wire_member(*id, member)).collect(),
+        })
     }
 }
 

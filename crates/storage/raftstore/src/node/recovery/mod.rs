@@ -160,7 +160,8 @@ impl Recovery {
         // Only a member that has been in a cluster knows its peers.
         let has_data = has_entries || contents.peers.is_some();
         // The data of a cluster that has never had another member must not join one, whatever the flags say now.
-        let has_founded_alone = self.state() == State::Alone || (self.state() == State::Contested && has_data);
+        let has_founded_alone =
+            self.state() == State::Alone || (self.state() == State::Contested && has_data);
         let initial_members = if has_founded_alone { 1 } else { self.options.members.len() };
         let is_added = self.options.existing && !has_founded_alone;
 
@@ -169,7 +170,9 @@ impl Recovery {
             member,
             address: Address::of(self.peer_urls()),
             initial_members,
-            is_sole_member: contents.peers.map_or(initial_members == 1 && !is_added, |peers| peers.urls.is_empty()),
+            is_sole_member: contents
+                .peers
+                .map_or(initial_members == 1 && !is_added, |peers| peers.urls.is_empty()),
             is_added,
             may_replace: self.may_replace,
             is_restarted: self.options.is_restarted,
@@ -226,9 +229,11 @@ impl Recovery {
 
     /// Stores the ID that this member has claimed, with the members that have confirmed the claim. Blocks.
     fn store_id(&self, key: MemberKey, survey: &Survey) -> Result<(), DataDirError> {
-        let confirmed = survey.reports.iter().filter(|report| report.is_confirmed && report.cluster == key.cluster);
+        let confirmed =
+            survey.reports.iter().filter(|report| report.is_confirmed && report.cluster == key.cluster);
         let listings = confirmed.flat_map(|report| &report.members);
-        let urls = listings.filter_map(|listing| Some((listing.id, survey.urls.get(&listing.address)?.clone())));
+        let urls =
+            listings.filter_map(|listing| Some((listing.id, survey.urls.get(&listing.address)?.clone())));
         // The member is about to apply all memberships, from the first one on.
         let peers = RecordedPeers { index: 0, urls: urls.collect() };
 

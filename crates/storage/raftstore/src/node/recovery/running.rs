@@ -77,7 +77,9 @@ impl Inner {
             Ok(action @ Action::Wait(reason)) => (action, Some(recovery.advice(reason, survey))),
             Ok(Action::Freeze) => (Action::Freeze, Some(recovery.advice_when_frozen())),
             Ok(action) => (action, recovery.request_id(action, survey).await.err()),
-            Err(error) => (Action::Continue, Some(format!("It can't record its new state, and tries again: {error}"))),
+            Err(error) => {
+                (Action::Continue, Some(format!("It can't record its new state, and tries again: {error}")))
+            }
         };
         if advice.is_some() {
             *recovery.last_advice.lock() = advice;
@@ -195,8 +197,8 @@ impl Inner {
         let log_fault = async {
             match self.consensus.log_fault().await {
                 LogFault::Reverted => {
- self.handle(Event::LogReverted).await;
- }
+                    self.handle(Event::LogReverted).await;
+                }
                 LogFault::Contradicted { committed, leaders } => {
                     self.consensus.disable_elections();
                     self.fail(FatalError::Contradicted { member: self.identity.member, committed, leaders });
@@ -290,7 +292,9 @@ impl Inner {
             (None, State::New) if advice.is_none() || self.started.elapsed() < 2 * self.timeouts.election => {
                 return None;
             }
-            (None, State::New | State::Contested | State::Rejoining) => "the data directory has no member ID".to_owned(),
+            (None, State::New | State::Contested | State::Rejoining) => {
+                "the data directory has no member ID".to_owned()
+            }
         };
         Some(format!("{problem}. {}", advice.as_deref().unwrap_or("It tries to recover by itself")))
     }
@@ -302,6 +306,4 @@ impl Inner {
             .map(drop)
             .map_err(|error| Error::NotApplied(Reason::Unavailable(error.to_string().into())).into())
     }
-
 }
-

@@ -40,7 +40,9 @@ impl Recovery {
             Ok(files) => self.admit(files)?,
             Err(flaw) => {
                 self.get_id(&flaw).await?;
-                self.inspect().await?.map_err(|flaw| self.refusal(Refusal::NotWhole, Some(&flaw), &Survey::default()))?
+                self.inspect()
+                    .await?
+                    .map_err(|flaw| self.refusal(Refusal::NotWhole, Some(&flaw), &Survey::default()))?
             }
         };
         self.open(files).await
@@ -52,7 +54,8 @@ impl Recovery {
             return Ok(());
         }
 
-        let survey = timeout(BRIEF_SURVEY, self.survey(Vec::new(), Confirm::IfIdIsMissing)).await.unwrap_or_default();
+        let survey =
+            timeout(BRIEF_SURVEY, self.survey(Vec::new(), Confirm::IfIdIsMissing)).await.unwrap_or_default();
         match decide(self.state(), &self.facts(), Event::Starting(&survey)) {
             (_, Action::Refuse(refusal)) => Err(self.refusal(refusal, None, &survey)),
             (next, _) if next == self.state() => Ok(()),
@@ -72,7 +75,9 @@ impl Recovery {
 
             let files = self.read_files().await?;
             if files.has_read_errors() && Instant::now() < deadline {
-                tracing::warn!("can't read a file of the data directory; trying again, because the error may pass");
+                tracing::warn!(
+                    "can't read a file of the data directory; trying again, because the error may pass"
+                );
                 drop(files);
                 sleep(patience / 5).await;
                 continue;
@@ -80,7 +85,10 @@ impl Recovery {
 
             let Some(flaw) = files.flaw(&self.member_file.contents())? else { return Ok(Ok(files)) };
             // A state that can't be opened on a full disk may be the one that the log continues.
-            return files.state.system_error().map_or(Ok(Err(flaw)), |error| Err(StartError::StateUnavailable(error)));
+            return files
+                .state
+                .system_error()
+                .map_or(Ok(Err(flaw)), |error| Err(StartError::StateUnavailable(error)));
         }
     }
 
@@ -118,7 +126,8 @@ impl Recovery {
         let mut advice = self.advice(Reason::NoMajority, &Survey::default());
         for _ in 0..JOIN_ROUNDS_MAX {
             let survey = self.survey(Vec::new(), Confirm::Always).await;
-            let directory = if self.state() == State::Rejoining { Directory::Damaged } else { flaw.directory() };
+            let directory =
+                if self.state() == State::Rejoining { Directory::Damaged } else { flaw.directory() };
 
             match decide(self.state(), &self.facts(), Event::Inspected(directory, &survey)) {
                 (next, Action::Continue | Action::Found) => return Ok(self.enter_durably(next)?),
@@ -140,7 +149,9 @@ impl Recovery {
                     break;
                 }
                 (_, Action::Refuse(refusal)) => return Err(self.refusal(refusal, Some(flaw), &survey)),
-                (_, action @ (Action::Restart | Action::Freeze)) => unreachable!("only a running member can {action:?}"),
+                (_, action @ (Action::Restart | Action::Freeze)) => {
+                    unreachable!("only a running member can {action:?}")
+                }
             }
         }
         Err(StartError::Waiting(format!("{}. {advice}", self.describe(flaw))))
@@ -215,6 +226,8 @@ fn move_files_aside(data_dir: &dyn DataDir, cache_bytes: u64) -> Result<(), Star
     Ok(())
 }
 
-pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, StartError> {
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, StartError> {
     executor::blocking(work).await.map_err(|error| StartError::Inconsistent(error.to_string()))
 }

@@ -68,7 +68,8 @@ impl Report {
     /// cluster has grown or was restored. Data never moves to another cluster.
     pub(super) fn is_of_meant_cluster(&self, facts: &Facts) -> bool {
         let is_meant = |listing: &Listing| {
-            listing.address == facts.address && (facts.is_added || self.has_same_token || listing.id == facts.member)
+            listing.address == facts.address
+                && (facts.is_added || self.has_same_token || listing.id == facts.member)
         };
         self.cluster == facts.cluster || (!facts.has_data && self.members.iter().any(is_meant))
     }
@@ -81,7 +82,8 @@ impl Survey {
 
     /// The report of a member with data that this one may join; a confirmed one if there is any.
     pub(super) fn cluster_report(&self, facts: &Facts) -> Option<&Report> {
-        let with_data = self.reports.iter().filter(|report| !report.is_fresh && report.is_of_meant_cluster(facts));
+        let with_data =
+            self.reports.iter().filter(|report| !report.is_fresh && report.is_of_meant_cluster(facts));
         with_data.max_by_key(|report| (report.is_confirmed, report.is_in_raft))
     }
 
