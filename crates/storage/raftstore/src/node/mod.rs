@@ -1,70 +1,47 @@
 //! One member of the cluster: its consensus, log and store, with the operations for clients and for other members.
 //!
 //! ```text
-//! kv, leases, members   requests of clients
-//!   |         |    |
-//! propose   read   |     on the leader, or forwarded to it
-//!   '---- raft ----'     log, quorum, store
-//!           |
-//!          peer          requests of other members
+//! requests      reads and writes of keys            directory     the files that say whose data this is
+//! leases        their expiry and renewal            recovery      a directory that is new, damaged or gone
+//! membership    members, and their changes          maintenance   snapshots, disk space and alarms
+//! auth          users, and what they may do         peer          requests of other members
+//! tenants       their limits and life cycle         start         puts all of that together
 //! ```
 //!
 //! etcd's API, embedded callers and peers all use this interface.
 
-mod access;
-mod accounts;
-mod alarms;
-mod check;
-mod data_dir;
-mod disk_stall;
+mod auth;
+pub(crate) mod directory;
 mod error;
-pub(crate) mod etcd_guard;
-pub(crate) mod first_revision;
-mod history;
-mod identity;
 mod ids;
-mod integrity;
-mod kv;
 mod leases;
-pub(crate) mod local_data_dir;
-mod login;
 mod maintenance;
-pub(crate) mod member_file;
-mod members;
+mod membership;
 mod peer;
-mod probe;
-mod propose;
-mod range_stream;
-mod read;
-mod reconfigure;
 pub mod recovery;
-mod repairs;
-pub(crate) mod restore_guard;
-mod scrub;
-mod spans;
+pub(crate) mod requests;
 mod start;
 mod telemetry;
 pub mod tenants;
 mod ticks;
-mod versions;
 
-pub use alarms::{Alarm, AlarmKind};
-pub use data_dir::{DataDir, DataDirError};
+pub use directory::data_dir::{DataDir, DataDirError};
+pub(crate) use directory::identity::restored_cluster_id;
+pub use directory::identity::{AddTime, Identity, cluster_id, member_id, parse_members};
+pub use directory::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
+pub use directory::restore_guard::RestoreFault;
 pub use error::{FatalError, NodeError, Result};
-pub use history::HistoryFiles;
-pub(crate) use identity::restored_cluster_id;
-pub use identity::{AddTime, Identity, cluster_id, member_id, parse_members};
 pub use leases::RemainingTtl;
-pub use member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
-pub use members::{PeerUrlError, parse_peer_url};
-pub use peer::{PeerAccess, PeerCall};
-pub use repairs::Part;
-pub use restore_guard::RestoreFault;
-pub use start::{Options, ResourceLimits, StartError};
-pub use telemetry::{METRIC_LABELS, describe};
-pub use versions::{
+pub use maintenance::alarms::{Alarm, AlarmKind};
+pub use maintenance::history::HistoryFiles;
+pub use membership::members::{PeerUrlError, parse_peer_url};
+pub use membership::versions::{
     CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN, ETCD_VERSION, VersionTooOld, cluster_version_limit,
 };
+pub use peer::{PeerAccess, PeerCall};
+pub use recovery::repairs::Part;
+pub use start::{Options, ResourceLimits, StartError};
+pub use telemetry::{METRIC_LABELS, describe};
 
 use crate::executor;
 use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};
@@ -73,11 +50,11 @@ use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
 use ids::IdGenerator;
 use leases::LeaseExpiry;
+use membership::reconfigure::ReconfigureOptions;
 use pintle_storage::Limits;
 use pintle_wire::etcdserverpb::ResponseHeader;
-use read::LinearizableReads;
-use reconfigure::ReconfigureOptions;
 use recovery::{Recovery, State};
+use requests::read::LinearizableReads;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -100,7 +77,7 @@ pub struct Node {
     working: CancellationToken,
     /// The user whose rights the requests have. `None` for the member itself.
     user: Option<Arc<str>>,
-    account: Option<Arc<accounts::Account>>,
+    account: Option<Arc<auth::accounts::Account>>,
 }
 
 #[derive(Debug)]
@@ -124,7 +101,7 @@ struct Inner {
     reads: LinearizableReads,
     large_reads: Arc<tokio::sync::Semaphore>,
     password_hashes: Arc<tokio::sync::Semaphore>,
-    accounts: accounts::Accounts,
+    accounts: auth::accounts::Accounts,
     lease_expiry: LeaseExpiry,
     ids: IdGenerator,
     started: Instant,
@@ -401,7 +378,7 @@ impl Node {
 
         // The last writes of this member are committed by the next leader, and their clients wait for the result.
         // A busy successor may need longer than an election for that, so this member waits as long as those clients do.
-        let confirmed = tokio::time::timeout(propose::WRITE_TIMEOUT, self.linearize()).await;
+        let confirmed = tokio::time::timeout(requests::propose::WRITE_TIMEOUT, self.linearize()).await;
         if !matches!(confirmed, Ok(Ok(()))) {
             tracing::info!("the new leader has not confirmed the last writes; their outcome may be unknown");
         }

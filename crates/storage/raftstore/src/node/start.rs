@@ -1,15 +1,18 @@
 //! Start of a member: data directory, log, state, and then consensus.
 
-use super::data_dir::{DataDir, DataDirError};
-use super::identity::member_id;
 use super::ids::IdGenerator;
 use super::leases::{LeaseExpiry, revoke_expired_leases};
-use super::local_data_dir::LocalDataDir;
-use super::read::{LinearizableReads, complete_start, confirm_reads};
 use super::recovery::Recovery;
 use super::telemetry::{self, NodeCounters};
-use super::{FatalError, Inner, Node, alarms, disk_stall, integrity, maintenance, members, scrub, versions};
+use super::{FatalError, Inner, Node, maintenance};
 use crate::log::{self, Log};
+use crate::node::directory::data_dir::{DataDir, DataDirError};
+use crate::node::directory::identity::member_id;
+use crate::node::directory::local_data_dir::LocalDataDir;
+use crate::node::maintenance::{alarms, disk_stall, integrity};
+use crate::node::membership::{members, versions};
+use crate::node::recovery::scrub;
+use crate::node::requests::read::{LinearizableReads, complete_start, confirm_reads};
 use crate::raft::{Consensus, ConsensusError, DiskQuota, Member, Peers, RaftTimeouts, Transport};
 use crate::store::{self, Store};
 use futures_util::future::BoxFuture;
@@ -281,9 +284,9 @@ impl Node {
             member_file: Arc::clone(&recovery.member_file),
             recovery,
             reads,
-            large_reads: Arc::new(tokio::sync::Semaphore::new(super::kv::LARGE_READS_MAX)),
+            large_reads: Arc::new(tokio::sync::Semaphore::new(crate::node::requests::kv::LARGE_READS_MAX)),
             password_hashes: Arc::new(tokio::sync::Semaphore::new(1)),
-            accounts: super::accounts::Accounts::default(),
+            accounts: crate::node::auth::accounts::Accounts::default(),
             lease_expiry: LeaseExpiry::default(),
             ids,
             started: Instant::now(),
@@ -326,7 +329,7 @@ impl Node {
         node.run(async move { consensus.run_timers().await });
         node.run(members::complete_changes(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));
-        node.run(super::first_revision::log_after_restore(Arc::clone(&inner)));
+        node.run(crate::node::requests::first_revision::log_after_restore(Arc::clone(&inner)));
         node.run(telemetry::measure_round_trips(Arc::clone(&inner)));
         node.run(integrity::compare_states(inner));
         Ok(node)

@@ -13,7 +13,7 @@
 //! filled the disk.
 //!
 //! The cluster can store more data if a majority of the voters has space for it. Members report their space to each
-//! other (node/alarms.rs).
+//! other (node/maintenance/alarms.rs).
 
 use crate::store::exhausted_below;
 use parking_lot::{Mutex, RwLock};

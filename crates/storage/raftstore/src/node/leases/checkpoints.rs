@@ -5,7 +5,7 @@
 //! keep-alive has to replace the last checkpoint before it is acknowledged: the lease would end too early after an
 //! election otherwise.
 
-use super::super::{Inner, Result};
+use crate::node::{Inner, Result};
 use crate::raft::{PeerError, Rejection};
 use crate::state_machine::GrantedLease;
 use pintle_wire::pintle::command::command::Command;

@@ -5,8 +5,8 @@
 use super::Event;
 use super::inspection::{Flaw, read_log};
 use crate::executor::{self, Device};
-use crate::node::member_file::Owner;
-use crate::node::propose::WRITE_TIMEOUT;
+use crate::node::directory::member_file::Owner;
+use crate::node::requests::propose::WRITE_TIMEOUT;
 use crate::node::{Inner, Node, Part};
 use crate::snapshots::SnapshotError;
 use std::io;

@@ -2,7 +2,7 @@
 
 use super::survey::{Address, Listing, Report, Survey};
 use super::{Facts, MemberKey, Recovery};
-use crate::node::identity::{AddTime, member_id, token_hash};
+use crate::node::directory::identity::{AddTime, member_id, token_hash};
 use crate::raft::{Member, Peer, PeerError, Rejection, read_member};
 use futures_util::StreamExt;
 use futures_util::future::join_all;

@@ -5,7 +5,7 @@
 use super::Directory;
 use crate::executor::BlockingTask;
 use crate::log::{self, EntryId, FoundLog, WitnessLocation};
-use crate::node::member_file::MemberJson;
+use crate::node::directory::member_file::MemberJson;
 use crate::node::{DataDir, DataDirError, MemberFile, Part, StartError};
 use crate::raft::{self, Gap};
 use crate::store::{self, FoundState};

@@ -2,7 +2,7 @@
 
 use super::State;
 use crate::node::Inner;
-use crate::node::identity::token_hash;
+use crate::node::directory::identity::token_hash;
 use crate::raft::{PeerError, Rejection, members, wire_member};
 use pintle_wire::pintle::peer::{IntroduceResponse, LogStatus, MembersResponse};
 use pintle_wire::pintle::raft::{LogId, Voters};

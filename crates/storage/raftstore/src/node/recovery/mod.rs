@@ -9,6 +9,7 @@
 //! running      events of a running member      inquiry        the requests to the other members
 //! frozen       after damage was found          introduction   what this member tells the others
 //! fence        no writes to other files        advice         what a member tells the operator
+//! scrub        finds damage while it runs      repairs        counts and reports repairs
 //! ```
 //!
 //! Invariants:
@@ -29,7 +30,9 @@ mod inquiry;
 pub(crate) mod inspection;
 mod introduction;
 mod open;
+pub(super) mod repairs;
 mod running;
+pub(super) mod scrub;
 mod start;
 mod survey;
 
@@ -37,12 +40,12 @@ pub(super) use advice::advice_when_gone;
 pub use decision::{Action, Directory, Event, Facts, MemberKey, Reason, Refusal, State, decide};
 pub use survey::{Address, Listing, Report, Survey};
 
-use super::identity::{Identity, cluster_id, member_id};
-use super::member_file::{MemberFile, RecordedPeers};
 use super::start::initial_members;
 use super::{DataDir, DataDirError, Options, Part};
 use crate::executor;
 use crate::files::remove_if_exists;
+use crate::node::directory::identity::{Identity, cluster_id, member_id};
+use crate::node::directory::member_file::{MemberFile, RecordedPeers};
 use crate::raft::{Member, Transport};
 use frozen::Damage;
 use parking_lot::Mutex;

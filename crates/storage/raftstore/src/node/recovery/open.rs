@@ -10,7 +10,7 @@ use super::Recovery;
 use super::inspection::{FoundFiles, describe_damage, unreadable_log};
 use super::start::blocking;
 use crate::log::{self, Callback, Log, LogError};
-use crate::node::member_file::MemberJson;
+use crate::node::directory::member_file::MemberJson;
 use crate::node::{DataDirError, Part, StartError};
 use crate::raft;
 use crate::store::{self, Store, UnusableDatabase};

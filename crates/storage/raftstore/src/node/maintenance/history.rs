@@ -2,9 +2,9 @@
 //!
 //! An API server may reach only one member, as with kubeadm. So each member forwards reads to the others.
 
-use super::Node;
 use crate::executor;
 use crate::files::expendable::HISTORY;
+use crate::node::Node;
 use crate::raft::PeerError;
 use pintle_wire::pintle::history::read_response::Outcome;
 use pintle_wire::pintle::history::{Directory, ReadRequest, ReadResponse};

@@ -4,7 +4,7 @@
 //! Members are restored separately, and must have the same state. So a restore only marks the state, and the first leader
 //! logs its time for all. Until a member has applied that entry, it serves no keys and proposes no writes.
 
-use super::{Inner, Node, NodeError, Result};
+use crate::node::{Inner, Node, NodeError, Result};
 use pintle_wire::pintle::command::FirstRevision;
 use pintle_wire::pintle::command::command::Command;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ fn choose(lower_bound: u64, since_epoch: Duration) -> u64 {
 }
 
 /// Logs the first revision if this member becomes the leader of a restored state, and then takes a snapshot of it.
-pub(super) async fn log_after_restore(inner: Arc<Inner>) {
+pub(in crate::node) async fn log_after_restore(inner: Arc<Inner>) {
     tokio::select! {
         biased;
         waited = inner.wait_for_first_revision() => {
@@ -74,7 +74,7 @@ impl Inner {
     }
 
     /// Waits until this member has applied the first revision. Returns at once unless it was just restored.
-    pub(super) async fn wait_for_first_revision(&self) -> Result<()> {
+    pub(in crate::node) async fn wait_for_first_revision(&self) -> Result<()> {
         loop {
             // Read first, so that an entry that is applied in between ends the wait.
             let applied = self.store.applied().unwrap_or_default().index;

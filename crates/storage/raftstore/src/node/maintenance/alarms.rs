@@ -2,7 +2,7 @@
 //! and ends when the member is removed. NOSPACE: a member has no disk space for more data, or the data has reached its
 //! quota. Members ask each other for it, and it ends by itself.
 
-use super::{Inner, Node, NodeError, Result};
+use crate::node::{Inner, Node, NodeError, Result};
 use crate::raft::MemberStatus;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -125,7 +125,7 @@ impl Node {
 }
 
 impl Inner {
-    pub(super) async fn set_corrupt(&self, member: u64, raised: bool) -> Result<()> {
+    pub(in crate::node) async fn set_corrupt(&self, member: u64, raised: bool) -> Result<()> {
         self.change(Change::Alarm(CorruptAlarm { member, raised })).await
     }
 
@@ -155,7 +155,7 @@ impl Inner {
     }
 
     /// Decides whether writes that grow the data are rejected.
-    pub(super) fn decide_growth(&self) {
+    pub(in crate::node) fn decide_growth(&self) {
         let voters = self.consensus.members().into_iter().filter(|member| !member.is_learner);
         let voters: Vec<u64> = voters.map(|member| member.id).collect();
         self.disk_quota.decide_growth(self.identity.member, &voters);
@@ -184,7 +184,7 @@ impl Inner {
 }
 
 /// Monitors the disk space of the other members. Its requests also show which of them this member reaches.
-pub(super) async fn monitor(inner: Arc<Inner>) {
+pub(in crate::node) async fn monitor(inner: Arc<Inner>) {
     let mut last_transfer = None::<Instant>;
     let mut requests = FuturesUnordered::new();
     loop {

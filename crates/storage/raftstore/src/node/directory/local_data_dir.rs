@@ -13,11 +13,11 @@
 //! DIR/reserve      reserved disk space, released when other programs have filled the disk
 //! ```
 
-use super::data_dir::DataDirError;
-use super::member_file::MEMBER_FILE;
-use super::{etcd_guard, restore_guard};
 use crate::files::expendable::ExpendableFiles;
 use crate::files::{Room, permissions};
+use crate::node::directory::data_dir::DataDirError;
+use crate::node::directory::member_file::MEMBER_FILE;
+use crate::node::directory::{etcd_guard, restore_guard};
 use rustix::fs::{FlockOperation, flock};
 use std::ffi::CStr;
 use std::fs::File;
@@ -43,7 +43,7 @@ pub(crate) struct LocalDataDir {
     path: PathBuf,
     /// Lock on the directory. `None` if the directory was never used and is only read.
     _lock: Option<File>,
-    pub(super) expendable: ExpendableFiles,
+    pub(in crate::node) expendable: ExpendableFiles,
 }
 
 impl LocalDataDir {
@@ -82,7 +82,7 @@ impl LocalDataDir {
     }
 
     /// Only call it when `member.json` exists: without that, earlier releases take the guard for data of etcd.
-    pub(super) fn guard_against_etcd(&self) {
+    pub(in crate::node) fn guard_against_etcd(&self) {
         if let Err(error) = etcd_guard::create(&self.path) {
             // A member must also start on a full disk.
             tracing::warn!(

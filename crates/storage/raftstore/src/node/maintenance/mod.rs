@@ -3,6 +3,10 @@
 //! Earlier log entries and snapshots are also removed on request. They have values that were compacted since, such as
 //! the plain text of Secrets that are now encrypted.
 
+pub(super) mod alarms;
+pub(super) mod disk_stall;
+pub(super) mod history;
+pub(super) mod integrity;
 mod retention;
 mod room;
 

@@ -15,7 +15,7 @@ pub(crate) const GUARD_DIRECTORY: &str = "member";
 const TEXT: &str = "This directory has the data of Pintle. This file keeps etcd from starting on it.\n";
 
 /// Creates the file durably in a locked data directory, unless it exists.
-pub(super) fn create(data_dir: &Path) -> io::Result<()> {
+pub(in crate::node) fn create(data_dir: &Path) -> io::Result<()> {
     let directory = data_dir.join(GUARD_DIRECTORY);
     let path = directory.join("snap");
 

@@ -1,8 +1,8 @@
 //! Linearizable reads on any member. One read index request to the leader serves all waiting reads. They continue when
 //! that index is applied on this member.
 
-use super::{Inner, Node, NodeError, Result};
 use crate::log::EntryId;
+use crate::node::{Inner, Node, NodeError, Result};
 use crate::raft::{ConsensusError, Lag, PeerError, Rejection};
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::peer::ReadIndexRequest;
@@ -23,20 +23,20 @@ type Waiting = oneshot::Sender<Result<()>>;
 
 /// Queue of waiting reads.
 #[derive(Debug)]
-pub(super) struct LinearizableReads {
+pub(in crate::node) struct LinearizableReads {
     queue: mpsc::Sender<Waiting>,
     /// Whether a read has shown that this member has caught up since its start.
     has_caught_up: AtomicBool,
 }
 
 impl LinearizableReads {
-    pub(super) fn new() -> (LinearizableReads, mpsc::Receiver<Waiting>) {
+    pub(in crate::node) fn new() -> (LinearizableReads, mpsc::Receiver<Waiting>) {
         let (queue, receiver) = mpsc::channel(WAITING_MAX);
         (LinearizableReads { queue, has_caught_up: AtomicBool::new(false) }, receiver)
     }
 
     /// Waits until all writes acknowledged before this call can be read on this member.
-    pub(super) async fn linearize(&self) -> Result<()> {
+    pub(in crate::node) async fn linearize(&self) -> Result<()> {
         let (sender, receiver) = oneshot::channel();
         self.queue.try_send(sender).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => Error::NotApplied(Reason::TooManyRequests),
@@ -49,7 +49,7 @@ impl LinearizableReads {
 
 /// Requests a read index for the waiting reads, one request after the other. A read that arrives during a request waits
 /// for the next one, because the current one does not cover writes acknowledged after it began.
-pub(super) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<Waiting>) {
+pub(in crate::node) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<Waiting>) {
     while let Some(first) = queue.recv().await {
         let mut waiting = vec![first];
         while let Ok(another) = queue.try_recv() {
@@ -70,7 +70,7 @@ pub(super) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<W
 }
 
 /// Reads until this member has caught up, so that its start also ends if no client reads.
-pub(super) async fn complete_start(inner: Arc<Inner>) {
+pub(in crate::node) async fn complete_start(inner: Arc<Inner>) {
     while inner.is_starting() {
         if inner.keeps_up()
             && let Err(error) = inner.reads.linearize().await
@@ -99,7 +99,7 @@ impl Inner {
 
     /// Whether all acknowledged writes are applied here without asking anybody. This holds if this member is the only
     /// voter and has applied an entry of its current term, because it acknowledges only applied writes.
-    pub(super) fn is_current(&self) -> bool {
+    pub(in crate::node) fn is_current(&self) -> bool {
         if self.store.awaits_first_revision() {
             return false;
         }

@@ -7,12 +7,12 @@
 //! | a snapshot | set aside; `retention` writes a new one from the state |
 //! | the log, the state database | the member freezes, and its next start repairs them, see `recovery` |
 
-use super::member_file::{Owner, RecordedPeers};
-use super::repairs::Part;
-use super::{FatalError, Inner};
 use crate::executor;
 use crate::files::is_media_error;
 use crate::log::{self, EntryId, Scrubbed};
+use crate::node::directory::member_file::{Owner, RecordedPeers};
+use crate::node::recovery::repairs::Part;
+use crate::node::{FatalError, Inner};
 use crate::raft::members;
 use bytes::Bytes;
 use std::io;
@@ -37,7 +37,7 @@ enum Interruption {
 }
 
 /// Verifies all files, one pass after the other.
-pub(super) async fn scrub(inner: Arc<Inner>) {
+pub(in crate::node) async fn scrub(inner: Arc<Inner>) {
     let mut pass = Pass { inner, bytes: 0, unpaused_bytes: 0 };
     loop {
         let rest = pass.inner.resource_limits.scrub_rest.max(Duration::from_secs(pass.bytes / AVERAGE_RATE));
@@ -171,7 +171,7 @@ impl Pass {
 }
 
 /// Follows up on reads that have failed, and keeps the peers in `member.json` up to date, on which a repair relies.
-pub(super) async fn watch(inner: Arc<Inner>) {
+pub(in crate::node) async fn watch(inner: Arc<Inner>) {
     let mut recorded_at = None;
     let mut has_failed = false;
 
@@ -211,7 +211,7 @@ impl Inner {
 
     /// Freezes this member after [known damage](Self::known_damage), or if its files were deleted or replaced. Ends it if
     /// its volume fails.
-    pub(super) async fn check_for_damage(self: &Arc<Self>) {
+    pub(in crate::node) async fn check_for_damage(self: &Arc<Self>) {
         let missing = self.on_disk(Inner::missing_file).await.unwrap_or_else(|error| {
             if is_media_error(&error) {
                 self.fail(FatalError::Disk(format!("{}: {error}", self.data_dir.path().display())));
@@ -228,7 +228,7 @@ impl Inner {
 
     /// Describes `member.json` or the end of the log, if a start would not find it. Writes to a deleted log still
     /// succeed, so only this check shows the deletion. Blocks.
-    pub(super) fn missing_file(&self) -> io::Result<Option<(Part, String)>> {
+    pub(in crate::node) fn missing_file(&self) -> io::Result<Option<(Part, String)>> {
         let (part, details) = match self.member_file.owner()? {
             Owner::Other => (Part::Member, "the data directory was replaced"),
             _ if !self.log_scrubber.is_end_in_place()? => {
@@ -241,7 +241,7 @@ impl Inner {
     }
 
     /// Runs work that blocks on the disk.
-    pub(super) async fn on_disk<T: Send + 'static>(
+    pub(in crate::node) async fn on_disk<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Inner) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {

@@ -3,10 +3,10 @@
 //! A [`Node`] acts either for the member itself, which may do everything, or for one user. The gRPC services only have
 //! nodes of the second kind. So a call that forgets to identify its client is anonymous, and gets no key.
 
-use super::accounts::is_only_call;
-use super::propose::AppliedCommand;
-use super::{Node, Result};
 use crate::key_index::Span;
+use crate::node::auth::accounts::is_only_call;
+use crate::node::requests::propose::AppliedCommand;
+use crate::node::{Node, Result};
 use crate::state_machine::auth::{AuthError, Permissions, Rights};
 use crate::state_machine::{State, operations};
 use bytes::Bytes;
@@ -78,12 +78,12 @@ impl Node {
     }
 
     /// Denies a transaction that names a key of a closed tenant, in any branch.
-    pub(super) fn check_txn_open(&self, txn: &TxnRequest) -> Result<()> {
+    pub(in crate::node) fn check_txn_open(&self, txn: &TxnRequest) -> Result<()> {
         self.check_open(|closed| names_key_in(txn, closed))
     }
 
     /// Denies the use of a lease that has keys of a closed tenant.
-    pub(super) fn check_lease_open(&self, id: i64) -> Result<()> {
+    pub(in crate::node) fn check_lease_open(&self, id: i64) -> Result<()> {
         let Some(lease) = self.store().lease(id) else { return Ok(()) };
         self.check_open(|closed| lease.attached().iter().any(|key| closed.contains(key)))
     }
@@ -97,7 +97,7 @@ impl Node {
     }
 
     /// Rejects a transaction that reads below the oldest revision of a tenant, in any branch.
-    pub(super) fn check_revisions(&self, txn: &TxnRequest) -> Result<()> {
+    pub(in crate::node) fn check_revisions(&self, txn: &TxnRequest) -> Result<()> {
         txn.success.iter().chain(&txn.failure).try_for_each(|operation| match &operation.request {
             Some(Request::RequestRange(range)) => {
                 self.check_revision(&range.key, &range.range_end, range.revision)
@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Rejects a transaction with more operations than a client without the role `root` may send.
-    pub(super) fn check_operation_count(&self, txn: &TxnRequest) -> Result<()> {
+    pub(in crate::node) fn check_operation_count(&self, txn: &TxnRequest) -> Result<()> {
         if self.account.is_some() && operations(txn) > OPERATIONS_MAX {
             Err(Error::TooManyOps.into())
         } else {
@@ -138,7 +138,7 @@ impl Node {
     }
 
     /// Calls `read` if the client is a tenant.
-    pub(super) fn with_tenant<T>(&self, read: impl FnOnce(&Tenant) -> T) -> Option<T> {
+    pub(in crate::node) fn with_tenant<T>(&self, read: impl FnOnce(&Tenant) -> T) -> Option<T> {
         self.account.as_ref()?;
         let user = self.user.as_ref()?;
         self.store()
@@ -147,7 +147,7 @@ impl Node {
 
     /// Proposes a command of the client. Its permissions are checked when it is applied. They are also checked here,
     /// so that a client without any can't fill the log.
-    pub(super) async fn propose(&self, command: Command) -> Result<AppliedCommand> {
+    pub(in crate::node) async fn propose(&self, command: Command) -> Result<AppliedCommand> {
         let mut user = self.user.as_deref();
         if let Command::LeaseGrant(grant) = &command
             && self.with_tenant(|_| ()).is_some()
@@ -200,7 +200,7 @@ impl Node {
     /// Changes a user, a role or a tenant. The first change raises the cluster version.
     ///
     /// # Errors
-    /// [`NodeError`](super::NodeError).
+    /// [`NodeError`](crate::node::NodeError).
     pub async fn change_rights(&self, change: Change) -> Result<()> {
         if self.store().cluster_version() < Rights::CLUSTER_VERSION {
             self.linearize().await?;

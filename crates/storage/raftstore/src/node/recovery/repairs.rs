@@ -1,6 +1,6 @@
 //! Reports repairs, because a disk that has damaged data once may be failing.
 
-use super::member_file::MemberFile;
+use crate::node::directory::member_file::MemberFile;
 use serde::{Deserialize, Serialize};
 
 /// A part of the data directory.
@@ -34,7 +34,7 @@ impl Part {
 
 impl MemberFile {
     /// Logs and counts a repair. Blocks.
-    pub(super) fn note_repair(&self, part: Part, damage: &str) {
+    pub(in crate::node) fn note_repair(&self, part: Part, damage: &str) {
         tracing::warn!(
             part = part.name(),
             damage,

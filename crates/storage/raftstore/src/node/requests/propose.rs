@@ -1,9 +1,10 @@
 //! Writes. The leader proposes them; other members forward them to it. A write that certainly did not reach consensus
 //! is retried until the timeout; one that may have is never sent twice.
 
-use super::check::check_forwarded;
-use super::tenants::STATE_PREFIX;
-use super::{Inner, NodeError, Result, spans};
+use crate::node::requests::check::check_forwarded;
+use crate::node::requests::spans;
+use crate::node::tenants::STATE_PREFIX;
+use crate::node::{Inner, NodeError, Result};
 use crate::raft::{ConsensusError, Lag, Leadership, PeerError, Rejection};
 use crate::state_machine::auth::{AuthError, Rights};
 use crate::state_machine::{CommandError, CommandResponse};
@@ -22,7 +23,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::Instrument;
 
 /// Timeout of a write, as in etcd.
-pub(super) const WRITE_TIMEOUT: Duration = Duration::from_secs(7);
+pub(in crate::node) const WRITE_TIMEOUT: Duration = Duration::from_secs(7);
 /// Delay before another attempt to reach the leader.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -31,16 +32,20 @@ const RELEASE_MAX: Duration = Duration::from_secs(1);
 
 /// Result of an applied command.
 #[derive(Debug)]
-pub(super) struct AppliedCommand {
-    pub(super) result: std::result::Result<CommandResponse, CommandError>,
+pub(in crate::node) struct AppliedCommand {
+    pub(in crate::node) result: std::result::Result<CommandResponse, CommandError>,
     /// Revision after the command.
-    pub(super) revision: u64,
+    pub(in crate::node) revision: u64,
 }
 
 impl Inner {
     /// Proposes a command and waits until it is applied on this member. It runs with the rights of `user`, or without
     /// a check for `None`.
-    pub(super) async fn propose(&self, body: command::Command, user: Option<&str>) -> Result<AppliedCommand> {
+    pub(in crate::node) async fn propose(
+        &self,
+        body: command::Command,
+        user: Option<&str>,
+    ) -> Result<AppliedCommand> {
         let deadline = Instant::now() + WRITE_TIMEOUT;
         let mut may_lack_user = self.store.cluster_version() < Rights::CLUSTER_VERSION;
         let mut command = self.command(body, user)?;
@@ -63,7 +68,7 @@ impl Inner {
 
     /// Proposes a command that only the leader may decide on, like the revocation of an expired lease. It is never
     /// forwarded and does not wait for proposals of clients.
-    pub(super) async fn propose_internal(&self, body: command::Command) -> Result<AppliedCommand> {
+    pub(in crate::node) async fn propose_internal(&self, body: command::Command) -> Result<AppliedCommand> {
         let command = self.command(body, None)?;
         let proposed = async {
             match self.propose_locally(command, Queueing::Skip, Instant::now() + WRITE_TIMEOUT).await {
@@ -240,7 +245,7 @@ impl Inner {
     ///
     /// # Errors
     /// [`PeerError::Rejected`] if it was certainly not proposed.
-    pub(super) async fn propose_for_peer(
+    pub(in crate::node) async fn propose_for_peer(
         &self,
         request: ProposeRequest,
     ) -> std::result::Result<ProposeResponse, PeerError> {
@@ -303,7 +308,7 @@ impl Inner {
     }
 
     /// Whether the data would exceed its quota with this many more bytes.
-    pub(super) fn exceeds_quota(&self, bytes: u64) -> bool {
+    pub(in crate::node) fn exceeds_quota(&self, bytes: u64) -> bool {
         let quota = self.resource_limits.quota_bytes;
         quota > 0 && self.store.size_in_use().saturating_add(bytes) >= quota
     }

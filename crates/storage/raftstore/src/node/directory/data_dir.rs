@@ -1,9 +1,10 @@
 //! Persistent storage of a member: a data directory on disk or, in simulations, memory with injected faults.
 
-use super::local_data_dir::LocalDataDir;
-use super::{Part, restore_guard};
 use crate::disk::{SledVolume, Volume};
 use crate::files::{Expendable, Files, Room, RoomMade, SystemFiles, reserve};
+use crate::node::Part;
+use crate::node::directory::local_data_dir::LocalDataDir;
+use crate::node::directory::restore_guard;
 use std::fmt::Debug;
 use std::io;
 use std::path::PathBuf;
@@ -33,7 +34,7 @@ pub enum DataDirError {
         /// The data directory.
         path: PathBuf,
         /// What has gone wrong.
-        fault: super::RestoreFault,
+        fault: crate::node::RestoreFault,
     },
     /// `member.json` can't be read.
     #[error("{} can't be read: {reason}", path.display())]

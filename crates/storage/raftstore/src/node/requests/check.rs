@@ -3,8 +3,8 @@
 
 mod changes;
 
-use super::NodeError;
 use crate::executor;
+use crate::node::NodeError;
 use crate::state_machine::{
     CLUSTER_VERSION_MAX, NESTED_TXNS_MAX, has_revision_filters, is_ordered_by_key, operations,
 };
@@ -26,7 +26,7 @@ const FORWARDED_BYTES_MAX: usize = 16 << 20;
 const INLINE_OPS_MAX: usize = 1024;
 
 /// Rejects a range without a key or with an invalid sort option.
-pub(super) fn check_range_request(request: &RangeRequest) -> Result<(), NodeError> {
+pub(in crate::node) fn check_range_request(request: &RangeRequest) -> Result<(), NodeError> {
     check_key(&request.key)?;
 
     if SortOrder::try_from(request.sort_order).is_err() || SortTarget::try_from(request.sort_target).is_err()
@@ -39,7 +39,7 @@ pub(super) fn check_range_request(request: &RangeRequest) -> Result<(), NodeErro
 /// Like [`check_range_request`], and rejects the options that a stream does not support.
 ///
 /// Upstream: v3rpc.checkRangeStreamRequest
-pub(super) fn check_range_stream_request(request: &RangeRequest) -> Result<(), NodeError> {
+pub(in crate::node) fn check_range_stream_request(request: &RangeRequest) -> Result<(), NodeError> {
     check_range_request(request)?;
 
     // etcd accepts another sort target without a sort order. It then sorts each chunk alone, and may repeat keys.
@@ -53,7 +53,7 @@ pub(super) fn check_range_stream_request(request: &RangeRequest) -> Result<(), N
 }
 
 /// Rejects a put without a key, or with a value or lease that it says to ignore.
-pub(super) fn check_put_request(request: &PutRequest) -> Result<(), NodeError> {
+pub(in crate::node) fn check_put_request(request: &PutRequest) -> Result<(), NodeError> {
     check_key(&request.key)?;
 
     if request.ignore_value && !request.value.is_empty() {
@@ -66,12 +66,15 @@ pub(super) fn check_put_request(request: &PutRequest) -> Result<(), NodeError> {
 }
 
 /// Rejects a deletion without a key.
-pub(super) fn check_delete_request(request: &DeleteRangeRequest) -> Result<(), NodeError> {
+pub(in crate::node) fn check_delete_request(request: &DeleteRangeRequest) -> Result<(), NodeError> {
     check_key(&request.key)
 }
 
 /// Validates a transaction with [`check_txn_request`]; a long one on a blocking thread.
-pub(super) async fn checked_txn(request: TxnRequest, max_txn_ops: usize) -> Result<TxnRequest, NodeError> {
+pub(in crate::node) async fn checked_txn(
+    request: TxnRequest,
+    max_txn_ops: usize,
+) -> Result<TxnRequest, NodeError> {
     if operations(&request) <= INLINE_OPS_MAX {
         return check_txn_request(&request, max_txn_ops).map(|()| request);
     }
@@ -112,7 +115,7 @@ fn check_operations(request: &TxnRequest, max_txn_ops: usize, levels_max: usize)
 ///
 /// # Errors
 /// The reason, for the log.
-pub(super) async fn check_forwarded(command: &Bytes) -> Result<Body, String> {
+pub(in crate::node) async fn check_forwarded(command: &Bytes) -> Result<Body, String> {
     if command.len() > FORWARDED_BYTES_MAX {
         return Err(format!("the command has {} bytes, more than {FORWARDED_BYTES_MAX}", command.len()));
     }
@@ -145,7 +148,7 @@ fn is_lease_ttl(ttl: i64) -> bool {
     u64::try_from(ttl).is_ok_and(|ttl| Duration::from_secs(ttl) <= Lease::MAX_TTL)
 }
 
-pub(super) fn check_key(key: &Bytes) -> Result<(), NodeError> {
+pub(in crate::node) fn check_key(key: &Bytes) -> Result<(), NodeError> {
     if key.is_empty() { Err(Error::EmptyKey.into()) } else { Ok(()) }
 }
 

@@ -1,6 +1,6 @@
 //! Probes of other members. They use the connection of forwarded requests, and wait for no disk and no quorum.
 
-use super::Inner;
+use crate::node::Inner;
 use crate::raft::MemberStatus;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 impl Inner {
     /// Asks a member for its status, and records whether it was reached. The transport logs why it was not.
-    pub(super) async fn probe(&self, member: &MemberStatus) -> Option<IntroduceResponse> {
+    pub(in crate::node) async fn probe(&self, member: &MemberStatus) -> Option<IntroduceResponse> {
         let sent = Instant::now();
         match self.peers.peer(member.id, &member.member).introduce().await {
             Ok(response) if response.cluster == self.identity.cluster => {
@@ -26,7 +26,7 @@ impl Inner {
 
     /// Returns the best successor of this leader among the voters that run, if enough run to elect it. They are asked,
     /// because a member that has just stopped has all entries and has acknowledged a recent heartbeat.
-    pub(super) async fn running_successor(&self) -> Option<u64> {
+    pub(in crate::node) async fn running_successor(&self) -> Option<u64> {
         let mut voters = self.consensus.members();
         voters.retain(|member| !member.is_learner && member.id != self.identity.member);
         let probes = voters.into_iter().map(|voter| async move { (voter.id, self.probe(&voter).await) });

@@ -5,9 +5,9 @@
 //! Before a change enters the log, the leader checks without communication whether the cluster keeps its quorum. This
 //! is etcd's `--strict-reconfig-check` (server/etcdserver/server.go: mayAddMember, mayRemoveMember, mayPromoteMember).
 
-use super::members::{CHANGE_TIMEOUT, check_peer_urls, is_same_peer_url};
-use super::{Inner, NodeError, Result};
 use crate::crash_point::CrashPoint;
+use crate::node::membership::members::{CHANGE_TIMEOUT, check_peer_urls, is_same_peer_url};
+use crate::node::{Inner, NodeError, Result};
 use crate::raft::{Member, MemberStatus, PeerError, Rejection, read_member};
 use pintle_storage::Error;
 use pintle_wire::pintle::peer::change_membership_request::Change;
@@ -23,9 +23,9 @@ const JOINING_LAG_MAX: u64 = 5000;
 
 /// Options of membership changes.
 #[derive(Debug)]
-pub(super) struct ReconfigureOptions {
+pub(in crate::node) struct ReconfigureOptions {
     /// etcd's `--strict-reconfig-check`.
-    pub(super) is_strict: bool,
+    pub(in crate::node) is_strict: bool,
 }
 
 impl Default for ReconfigureOptions {
@@ -36,7 +36,10 @@ impl Default for ReconfigureOptions {
 
 impl Inner {
     /// Makes a membership change as the leader.
-    pub(super) async fn change_as_leader(&self, request: &wire::ChangeMembershipRequest) -> Result<()> {
+    pub(in crate::node) async fn change_as_leader(
+        &self,
+        request: &wire::ChangeMembershipRequest,
+    ) -> Result<()> {
         // Held until the change is committed, so that the next one is checked against the resulting membership.
         let options = self.changing.lock().await;
         let members = self.consensus.members();
@@ -249,7 +252,7 @@ impl Inner {
     }
 
     /// Makes a membership change for another member.
-    pub(super) async fn change_for_peer(
+    pub(in crate::node) async fn change_for_peer(
         &self,
         request: wire::ChangeMembershipRequest,
     ) -> std::result::Result<wire::ChangeMembershipResponse, PeerError> {
@@ -323,7 +326,7 @@ impl Inner {
 
 /// Completes changes that were interrupted: until then, a majority of the old voters is needed, too (Raft dissertation,
 /// section 4.3). Promotes new voters that have caught up.
-pub(super) async fn complete_changes(inner: Arc<Inner>) {
+pub(in crate::node) async fn complete_changes(inner: Arc<Inner>) {
     while inner.consensus.wait_for_unfinished_change().await.is_ok() {
         tokio::time::sleep(inner.timeouts.heartbeat).await;
         if !inner.consensus.leadership().is_leader {

@@ -10,8 +10,8 @@
 //! again           A comparison that has missed a member is repeated when that member responds.
 //! ```
 
-use super::{FatalError, Inner, NodeError, Result};
 use crate::executor;
+use crate::node::{FatalError, Inner, NodeError, Result};
 use crate::raft::{PeerError, Rejection};
 use crate::store::HashKv;
 use futures_util::future::join_all;
@@ -54,7 +54,7 @@ enum Remaining {
 }
 
 /// Compares the states after the start and then periodically.
-pub(super) async fn compare_states(inner: Arc<Inner>) {
+pub(in crate::node) async fn compare_states(inner: Arc<Inner>) {
     if inner.store.revision() > EMPTY_REVISION {
         inner.compare_all(Remedy::Stop).await;
     }

@@ -8,11 +8,11 @@
 //! restored-N           has the content that the restore gave member.json, and a list of the other files that it wrote
 //! ```
 
-use super::data_dir::DataDirError;
-use super::etcd_guard::GUARD_DIRECTORY;
-use super::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
 use crate::files::{SystemFiles, permissions};
 use crate::log::WITNESS_FILE;
+use crate::node::directory::data_dir::DataDirError;
+use crate::node::directory::etcd_guard::GUARD_DIRECTORY;
+use crate::node::directory::member_file::{MEMBER_COPY, MEMBER_FILE, MemberFile};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::Path;

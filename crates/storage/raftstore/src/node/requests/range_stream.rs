@@ -3,9 +3,10 @@
 //!
 //! A scan reads a whole range in parts, for the initial load of an API server.
 
-use super::check::{check_key, check_range_stream_request};
-use super::{Node, NodeError, Result, spans};
 use crate::key_index::Span;
+use crate::node::requests::check::{check_key, check_range_stream_request};
+use crate::node::requests::spans;
+use crate::node::{Node, NodeError, Result};
 use crate::store::{ReadError, Scan, Store};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};

@@ -1,7 +1,7 @@
 //! Detects a disk that has stopped completing writes. Heartbeats do not depend on the leader's disk, so the
 //! other members would never replace it. A slow disk is not stalled: it completes one write after the other.
 
-use super::Inner;
+use crate::node::Inner;
 use crate::raft::DiskStall;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -37,7 +37,7 @@ impl WriteTimer {
 }
 
 /// Reports a stalled disk and its recovery, and gives up the leadership meanwhile.
-pub(super) async fn watch(inner: Arc<Inner>) {
+pub(in crate::node) async fn watch(inner: Arc<Inner>) {
     let limit = STALL_MIN.max(STALL_ELECTIONS * inner.timeouts.election);
     let mut log_timer = WriteTimer::default();
     let mut state_timer = WriteTimer::default();
@@ -101,7 +101,7 @@ impl Inner {
     }
 
     /// Whether another member has lately acknowledged a message of this leader.
-    pub(super) fn responds(&self, id: u64) -> bool {
+    pub(in crate::node) fn responds(&self, id: u64) -> bool {
         self.consensus.last_ack_age(id).is_some_and(|age| age < self.timeouts.election)
     }
 

@@ -1,7 +1,7 @@
 //! Passwords and tokens. Passwords are stored as bcrypt hashes, as in etcd, so they survive a move in both directions.
 
-use super::{Node, Result};
 use crate::executor;
+use crate::node::{Node, Result};
 use crate::state_machine::auth::AuthError;
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
@@ -89,7 +89,7 @@ impl Node {
 
     /// Runs one hash at a time on another thread. Each takes about 60 ms, and anybody may try to log in.
     async fn run_bcrypt<T: Send + 'static>(&self, hash: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-        let permit = super::accounts::acquire(&self.inner.password_hashes, 1).await?;
+        let permit = crate::node::auth::accounts::acquire(&self.inner.password_hashes, 1).await?;
         let hashing = executor::blocking(move || {
             let _permit = permit;
             hash()

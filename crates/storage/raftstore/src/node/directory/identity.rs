@@ -17,7 +17,7 @@ pub struct Identity {
 
 impl Identity {
     /// Whether this member was the only initial member of its cluster.
-    pub(super) fn is_founder(&self) -> bool {
+    pub(in crate::node) fn is_founder(&self) -> bool {
         self.cluster == cluster_id(&[self.member])
     }
 }
@@ -47,7 +47,7 @@ pub fn member_id(peer_urls: &[String], token: &str, added: Option<AddTime>) -> u
 }
 
 /// Hashes a cluster token, so that members can compare theirs.
-pub(super) fn token_hash(token: &str) -> u64 {
+pub(in crate::node) fn token_hash(token: &str) -> u64 {
     hash(token.as_bytes())
 }
 

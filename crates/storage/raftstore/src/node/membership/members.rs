@@ -2,9 +2,9 @@
 //!
 //! Peer URLs in `member add`, `member update` and `--initial-cluster` follow etcd's rules (client/pkg/types/urls.go).
 
-use super::identity::{AddTime, member_id};
-use super::recovery::State;
-use super::{Inner, Node, NodeError, Result};
+use crate::node::directory::identity::{AddTime, member_id};
+use crate::node::recovery::State;
+use crate::node::{Inner, Node, NodeError, Result};
 use crate::raft::{Member, MemberStatus, Peer, PeerError, Rejection, wire_member};
 use pintle_storage::Error;
 use pintle_storage::dial::{ConfigError, Endpoint, EndpointTarget};
@@ -16,10 +16,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-pub(super) use super::reconfigure::complete_changes;
+pub(in crate::node) use crate::node::membership::reconfigure::complete_changes;
 
 /// Timeout of a membership change.
-pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
+pub(in crate::node) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Interval between requests to the leader.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Timeout of a leadership transfer.
@@ -153,7 +153,7 @@ impl Node {
 
 impl Inner {
     /// Returns the members or, before the cluster is initialized, those of `--initial-cluster`.
-    pub(super) fn known_members(&self) -> Vec<MemberStatus> {
+    pub(in crate::node) fn known_members(&self) -> Vec<MemberStatus> {
         let members = self.consensus.members();
         if !members.is_empty() {
             return members;
@@ -167,14 +167,14 @@ impl Inner {
         self.recovery.initial_members().iter().map(status).collect()
     }
 
-    pub(super) fn member(&self, id: u64) -> Option<MemberStatus> {
+    pub(in crate::node) fn member(&self, id: u64) -> Option<MemberStatus> {
         self.consensus.members().into_iter().find(|member| member.id == id)
     }
 
     /// Waits until this member votes if it was added as a voter: an operator who sees it respond may stop another
     /// member next and rely on this one. Waits only once and for a limited time, because the other members may be
     /// unable to change the voters now.
-    pub(super) async fn wait_until_voting(&self) {
+    pub(in crate::node) async fn wait_until_voting(&self) {
         if self.is_voting_or_waited.load(Ordering::Relaxed) {
             return;
         }
@@ -188,20 +188,20 @@ impl Inner {
     }
 
     /// Whether this member was added as a voter, and does not count for every quorum yet.
-    pub(super) fn is_joining(&self) -> bool {
+    pub(in crate::node) fn is_joining(&self) -> bool {
         let own_id = self.identity.member;
         self.member(own_id).is_some_and(|own| own.member.joins_as_voter)
             && (self.consensus.is_learner(own_id) || self.consensus.is_in_joint_consensus())
     }
 
     /// Returns the connection to another member.
-    pub(super) fn peer(&self, id: u64) -> Option<Arc<dyn Peer>> {
+    pub(in crate::node) fn peer(&self, id: u64) -> Option<Arc<dyn Peer>> {
         let member = self.member(id)?;
         Some(self.peers.peer(id, &member.member))
     }
 
     /// Requests a membership change from the leader.
-    pub(super) async fn change(&self, change: Change) -> Result<()> {
+    pub(in crate::node) async fn change(&self, change: Change) -> Result<()> {
         let updated = MemberPart::Unspecified.into();
         self.request_change(wire::ChangeMembershipRequest { change: Some(change), updated }).await
     }
@@ -256,14 +256,14 @@ impl Inner {
 
     /// The eligible voter that should take over from this leader: the one with the longest log, because only a
     /// candidate whose log is as up to date as that of a majority can win (Raft, section 5.4.1).
-    pub(super) fn successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
+    pub(in crate::node) fn successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
         let voters = self.consensus.members().into_iter().filter(|member| !member.is_learner);
         let candidates = voters.map(|member| member.id).filter(|id| *id != self.identity.member);
         candidates.filter(|id| is_eligible(*id)).max_by_key(|id| self.consensus.match_index(*id))
     }
 
     /// Transfers leadership if this member is the leader, otherwise asks the leader to do so.
-    pub(super) async fn transfer_leadership(&self, to: u64) -> Result<()> {
+    pub(in crate::node) async fn transfer_leadership(&self, to: u64) -> Result<()> {
         if self.member(to).is_none_or(|member| member.is_learner) {
             return Err(NodeError::BadLeaderTransferee);
         }
@@ -312,7 +312,7 @@ impl Inner {
 }
 
 /// Rejects invalid peer URLs.
-pub(super) fn check_peer_urls(urls: &[String]) -> Result<()> {
+pub(in crate::node) fn check_peer_urls(urls: &[String]) -> Result<()> {
     if urls.is_empty() {
         return Err(NodeError::BadUrls);
     }
@@ -360,7 +360,7 @@ pub fn parse_peer_url(url: &str) -> std::result::Result<Endpoint, PeerUrlError> 
 }
 
 /// Whether two peer URLs have the same host and port, or the same socket.
-pub(super) fn is_same_peer_url(one: &str, other: &str) -> bool {
+pub(in crate::node) fn is_same_peer_url(one: &str, other: &str) -> bool {
     match (parse_peer_url(one), parse_peer_url(other)) {
         (Ok(one), Ok(other)) => match (&one.target, &other.target) {
             (

@@ -3,8 +3,8 @@
 //!
 //! A member that holds the version back announces an older one than it supports. So leaders of every release obey it.
 
-use super::start::StartError;
-use super::{Inner, Node, NodeError, Result};
+use crate::node::start::StartError;
+use crate::node::{Inner, Node, NodeError, Result};
 use crate::state_machine::auth::{AuthError, Rights};
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::command::ClusterVersion;
@@ -47,7 +47,7 @@ pub fn cluster_version_limit(limit: u32) -> std::result::Result<Option<NonZeroU3
 ///
 /// # Errors
 /// [`StartError::Outdated`].
-pub(super) fn check(cluster: u32, limit: Option<NonZeroU32>) -> std::result::Result<(), StartError> {
+pub(in crate::node) fn check(cluster: u32, limit: Option<NonZeroU32>) -> std::result::Result<(), StartError> {
     if cluster > CLUSTER_VERSION_MAX {
         return Err(StartError::Outdated { cluster, max_cluster_version: CLUSTER_VERSION_MAX });
     }
@@ -108,14 +108,14 @@ impl Inner {
 
     /// Logs the version at which this release begins. A member of release 0.4 begins at 0 and learns the version only
     /// from the log. Below version 2 it can't store checkpoints of leases.
-    pub(super) async fn log_min_version(&self) -> Result<()> {
+    pub(in crate::node) async fn log_min_version(&self) -> Result<()> {
         self.propose(Command::ClusterVersion(ClusterVersion { version: CLUSTER_VERSION_MIN }), None)
             .await
             .map(drop)
     }
 
     /// Raises the cluster version to the first one with users, if all members agree to it.
-    pub(super) async fn raise_version_for_rights(&self) -> Result<()> {
+    pub(in crate::node) async fn raise_version_for_rights(&self) -> Result<()> {
         let version = Rights::CLUSTER_VERSION;
         let supported = async {
             while self.supported_version() < version {
@@ -130,7 +130,7 @@ impl Inner {
     }
 
     /// Rejects a command that not all members support.
-    pub(super) fn check_capable(&self, command: &Command) -> Result<()> {
+    pub(in crate::node) fn check_capable(&self, command: &Command) -> Result<()> {
         if needed(command) > self.store.cluster_version() {
             // etcd's text for the same error.
             let why = Reason::Unavailable("etcdserver: not capable".into());

@@ -10,12 +10,12 @@
     reason = "the checksum also covers the fields of later releases, and no request reads this file"
 )]
 
-use super::data_dir::{DataDir, DataDirError};
-use super::identity::Identity;
-use super::recovery::State;
-use super::repairs::Part;
-use super::restore_guard;
 use crate::files::{Files, is_media_error, peek_small_file, read_small_file};
+use crate::node::directory::data_dir::{DataDir, DataDirError};
+use crate::node::directory::identity::Identity;
+use crate::node::directory::restore_guard;
+use crate::node::recovery::State;
+use crate::node::recovery::repairs::Part;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -40,7 +40,7 @@ const CHECKSUM: &str = "checksum";
 
 /// Whose `member.json` is in the data directory now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Owner {
+pub(in crate::node) enum Owner {
     /// The one that this process has read or written last.
     This,
     /// One that any other process has written.
@@ -91,7 +91,7 @@ pub(crate) struct MemberJson {
 
 /// The [`State`] as the fields that release 0.4.0 reads and writes.
 mod state_fields {
-    use super::State;
+    use crate::node::State;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
     use std::ops::Not;
 
@@ -116,7 +116,7 @@ mod state_fields {
     }
 
     #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-    pub(super) fn serialize<S: Serializer>(state: &State, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(in crate::node) fn serialize<S: Serializer>(state: &State, serializer: S) -> Result<S::Ok, S::Error> {
         let fields = Fields {
             unproven: matches!(state, State::New | State::Rejoining),
             alone: matches!(state, State::Alone | State::Contested),
@@ -126,7 +126,9 @@ mod state_fields {
         fields.serialize(serializer)
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<State, D::Error> {
+    pub(in crate::node) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<State, D::Error> {
         Ok(match Fields::deserialize(deserializer)? {
             Fields { lost: true, alone: true, .. } => State::Contested,
             Fields { lost: true, .. } | Fields { doubt: Some(Doubt { is_damage: true }), .. } => {
@@ -197,7 +199,7 @@ fn checksum(fields: &Value) -> u32 {
 /// The two files of a data directory.
 #[derive(Debug)]
 pub struct MemberFile {
-    pub(super) directory: Arc<dyn Files>,
+    pub(in crate::node) directory: Arc<dyn Files>,
     /// Path of `member.json`, for messages.
     path: PathBuf,
     /// The durable content. It has no identity in a new directory.
@@ -207,9 +209,9 @@ pub struct MemberFile {
     /// The files that were damaged when they were read, with the reason.
     damage: Vec<(&'static str, String)>,
     /// Returns the time since 1970, for the record of a repair.
-    pub(super) since_epoch: fn() -> Duration,
+    pub(in crate::node) since_epoch: fn() -> Duration,
     /// The random number of this process, if it runs a member.
-    pub(super) process: Option<u64>,
+    pub(in crate::node) process: Option<u64>,
 }
 
 impl MemberFile {
@@ -284,7 +286,7 @@ impl MemberFile {
     }
 
     /// Finds out whose directory this is now. It is cheap, because it reads from the page cache. Blocks.
-    pub(super) fn owner(&self) -> io::Result<Owner> {
+    pub(in crate::node) fn owner(&self) -> io::Result<Owner> {
         let own = self.contents();
         let mut owner = Ok(Owner::Nobody);
 
@@ -313,7 +315,7 @@ impl MemberFile {
     }
 
     /// Fails unless the directory is still that of this member, or still a new one. Blocks.
-    pub(super) fn check_owner(&self) -> io::Result<()> {
+    pub(in crate::node) fn check_owner(&self) -> io::Result<()> {
         let expected = if self.identity().is_some() { Owner::This } else { Owner::Nobody };
         if self.process.is_none() || self.owner()? == expected {
             return Ok(());

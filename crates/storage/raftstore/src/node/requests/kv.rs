@@ -1,9 +1,12 @@
 //! Reads, writes and compactions of keys.
 
-use super::check::{check_delete_request, check_put_request, check_range_request, checked_txn};
-use super::propose::AppliedCommand;
-use super::{Node, NodeError, Result, spans};
 use crate::executor;
+use crate::node::requests::check::{
+    check_delete_request, check_put_request, check_range_request, checked_txn,
+};
+use crate::node::requests::propose::AppliedCommand;
+use crate::node::requests::spans;
+use crate::node::{Node, NodeError, Result};
 use crate::state_machine::CommandResponse;
 use crate::store::{ReadError, Store};
 use pintle_storage::{Error, Reason};
@@ -19,7 +22,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tracing::Instrument;
 
 /// Maximum number of large ranges that are read at once. The memory of a response is known only when it is complete.
-pub(super) const LARGE_READS_MAX: usize = 4;
+pub(in crate::node) const LARGE_READS_MAX: usize = 4;
 /// Size in bytes from which the reading transaction of a restricted user is large, however few keys it has.
 const LARGE_TXN_BYTES: usize = 256 << 10;
 
@@ -35,7 +38,7 @@ impl Node {
     }
 
     /// Serves a valid range request with `read`, once this member is as current as the request requires.
-    pub(super) async fn read_range(
+    pub(in crate::node) async fn read_range(
         &self,
         request: &RangeRequest,
         read: fn(&Store, &RangeRequest) -> std::result::Result<RangeResponse, ReadError>,
@@ -249,9 +252,9 @@ impl Node {
     }
 }
 
-impl super::Inner {
+impl crate::node::Inner {
     /// Returns the response of an applied command, or the error if it was rejected.
-    pub(super) fn command_response(&self, applied: AppliedCommand) -> Result<CommandResponse> {
+    pub(in crate::node) fn command_response(&self, applied: AppliedCommand) -> Result<CommandResponse> {
         applied.result.map_err(|error| NodeError::from_command(error, self.store.compacted()))
     }
 }

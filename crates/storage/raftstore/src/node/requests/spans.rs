@@ -7,7 +7,7 @@ use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
 use tracing::{Span, info_span};
 
-pub(super) fn range(request: &RangeRequest) -> Span {
+pub(in crate::node) fn range(request: &RangeRequest) -> Span {
     info_span!(
         target: STAGE,
         "range",
@@ -21,7 +21,7 @@ pub(super) fn range(request: &RangeRequest) -> Span {
 }
 
 /// It ends with the first chunk.
-pub(super) fn range_stream(request: &RangeRequest) -> Span {
+pub(in crate::node) fn range_stream(request: &RangeRequest) -> Span {
     info_span!(
         target: STAGE,
         "range_streaming",
@@ -33,11 +33,11 @@ pub(super) fn range_stream(request: &RangeRequest) -> Span {
     )
 }
 
-pub(super) fn put(request: &PutRequest) -> Span {
+pub(in crate::node) fn put(request: &PutRequest) -> Span {
     info_span!(target: STAGE, "put", key = text(&request.key))
 }
 
-pub(super) fn delete_range(request: &DeleteRangeRequest) -> Span {
+pub(in crate::node) fn delete_range(request: &DeleteRangeRequest) -> Span {
     info_span!(
         target: STAGE,
         "delete_range",
@@ -46,7 +46,7 @@ pub(super) fn delete_range(request: &DeleteRangeRequest) -> Span {
     )
 }
 
-pub(super) fn txn(request: &TxnRequest, read_only: impl Fn(&TxnRequest) -> bool) -> Span {
+pub(in crate::node) fn txn(request: &TxnRequest, read_only: impl Fn(&TxnRequest) -> bool) -> Span {
     let first = || request.success.first().map(operation).unwrap_or_default();
     info_span!(
         target: STAGE,
@@ -62,12 +62,12 @@ pub(super) fn txn(request: &TxnRequest, read_only: impl Fn(&TxnRequest) -> bool)
 }
 
 /// Wait until this member has all acknowledged writes.
-pub(super) fn read_index() -> Span {
+pub(in crate::node) fn read_index() -> Span {
     info_span!(target: STAGE, "agreement among raft nodes before linearized reading")
 }
 
 /// Replication and application of a command.
-pub(super) fn raft_request() -> Span {
+pub(in crate::node) fn raft_request() -> Span {
     info_span!(target: STAGE, "process raft request")
 }
 

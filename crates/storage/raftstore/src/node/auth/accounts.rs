@@ -3,8 +3,8 @@
 //! All writes wait in one queue, so a user with ten thousand calls in it would make everybody wait for them. Here each
 //! user gets only a few places in that queue. Its further calls wait in its own account, where they delay nobody else.
 
-use super::tenants::{Limit, UnknownClients, WriteAccount, closed_key};
-use super::{Node, Result};
+use crate::node::tenants::{Limit, UnknownClients, WriteAccount, closed_key};
+use crate::node::{Node, Result};
 use crate::state_machine::auth::Rights;
 use crate::watch::CLIENT_READS_MAX;
 use bytes::Bytes;
@@ -32,14 +32,14 @@ const WAIT_MAX: Duration = Duration::from_secs(4);
 
 /// The accounts of all users who have called this member.
 #[derive(Debug, Default)]
-pub(super) struct Accounts {
+pub(in crate::node) struct Accounts {
     by_user: Mutex<HashMap<String, Arc<Account>>>,
-    pub(super) unknown_clients: UnknownClients,
+    pub(in crate::node) unknown_clients: UnknownClients,
 }
 
 /// The running work of one user on this member, and its counters.
 #[derive(Debug)]
-pub(super) struct Account {
+pub(in crate::node) struct Account {
     running_calls: Arc<Semaphore>,
     /// Has one permit, for a read on a blocking thread.
     long_reads: Arc<Semaphore>,
@@ -48,17 +48,17 @@ pub(super) struct Account {
     watches: Arc<Semaphore>,
     history_reads: Arc<Semaphore>,
     calls: AtomicU64,
-    pub(super) written_bytes: AtomicU64,
-    pub(super) rejected_calls: AtomicU64,
+    pub(in crate::node) written_bytes: AtomicU64,
+    pub(in crate::node) rejected_calls: AtomicU64,
     /// The calls that each limit has rejected or delayed.
-    pub(super) limited_calls: [AtomicU64; Limit::ALL.len()],
-    pub(super) writes: WriteAccount,
-    pub(super) closed_key: Bytes,
+    pub(in crate::node) limited_calls: [AtomicU64; Limit::ALL.len()],
+    pub(in crate::node) writes: WriteAccount,
+    pub(in crate::node) closed_key: Bytes,
 }
 
 impl Accounts {
     /// The account of a user. `None` if the user may do everything. Anonymous clients and unknown users share one.
-    pub(super) fn open(&self, rights: &Rights, user: &Arc<str>) -> Option<Arc<Account>> {
+    pub(in crate::node) fn open(&self, rights: &Rights, user: &Arc<str>) -> Option<Arc<Account>> {
         let user = match rights.restrictions(user) {
             Ok(None) => return None,
             Ok(Some(_)) => &**user,
@@ -95,7 +95,7 @@ impl Accounts {
 
 impl Node {
     /// Waits until the client may run a call that moves this many bytes. The call must hold the result.
-    pub(super) async fn take_turn(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>> {
+    pub(in crate::node) async fn take_turn(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
         account.calls.fetch_add(1, Ordering::Relaxed);
 
@@ -108,13 +108,13 @@ impl Node {
     }
 
     /// Waits until no other read of the client runs on a blocking thread. The read must hold the result.
-    pub(super) async fn take_long_read_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
+    pub(in crate::node) async fn take_long_read_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
         self.wait_in(&account.long_reads, 1).await
     }
 
     /// Waits until the client may begin a scan, which must hold the result until its stream ends.
-    pub(super) async fn take_scan_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
+    pub(in crate::node) async fn take_scan_turn(&self) -> Result<Option<OwnedSemaphorePermit>> {
         let Some(account) = &self.account else { return Ok(None) };
         self.wait_in(&account.scans, 1).await
     }
@@ -139,7 +139,7 @@ impl Node {
     }
 
     /// The calls of a tenant that a limit has rejected or delayed on this member.
-    pub(super) fn limited_calls(&self, tenant: &Tenant, limit: Limit) -> u64 {
+    pub(in crate::node) fn limited_calls(&self, tenant: &Tenant, limit: Limit) -> u64 {
         let accounts = self.inner.accounts.by_user.lock();
         accounts
             .get(&tenant.name)
@@ -163,14 +163,17 @@ impl Node {
 }
 
 /// Whether this is the turn of a call beside which its user has no other.
-pub(super) fn is_only_call(turn: &OwnedSemaphorePermit) -> bool {
+pub(in crate::node) fn is_only_call(turn: &OwnedSemaphorePermit) -> bool {
     let free = turn.semaphore().available_permits();
     // A call that takes all turns shows nothing of those that wait.
     free > turn.num_permits() && free + turn.num_permits() == CALLS_MAX as usize
 }
 
 /// Waits for permits, for at most [`WAIT_MAX`].
-pub(super) async fn acquire(semaphore: &Arc<Semaphore>, permits: u32) -> Result<OwnedSemaphorePermit> {
+pub(in crate::node) async fn acquire(
+    semaphore: &Arc<Semaphore>,
+    permits: u32,
+) -> Result<OwnedSemaphorePermit> {
     if let Ok(permit) = Arc::clone(semaphore).try_acquire_many_owned(permits) {
         return Ok(permit);
     }
