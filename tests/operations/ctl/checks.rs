@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn check_reports_damaged_files_and_the_effect_of_a_start() {
+async fn check_reports_damaged_files_and_whether_the_directory_is_whole() {
     let directory = Directory::new();
     let (plan, member) = start_single(&directory).await;
     plan.storage().txn(put("key", vec![7_u8; 5000])).await.unwrap();

@@ -1,4 +1,4 @@
-//! Each command and flag of an earlier release is still in the help.
+//! Each command and flag of an earlier release is still in the help, unless the changelog says what replaces it.
 
 use super::{fixture, releases};
 use crate::support::run;
@@ -19,11 +19,16 @@ async fn commands_and_flags_are_still_there() {
         }
 
         let words: BTreeSet<&str> = help.stdout.split(|letter| !is_in_flag(letter)).collect();
-        let gone = flags.iter().filter(|flag| !words.contains(flag.as_str()));
+        let gone = flags.iter().filter(|flag| !words.contains(flag.as_str()) && !is_announced(flag));
         problems.extend(gone.map(|flag| format!("pintle {name}: {flag} is gone")));
     }
 
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+fn is_announced(flag: &str) -> bool {
+    let says_so = |line: &str| line.contains(&format!(" {flag}`")) && line.contains("The flag is gone");
+    include_str!("../../../CHANGELOG.md").lines().any(says_so)
 }
 
 /// The flags of each command, in any release.

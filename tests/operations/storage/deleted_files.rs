@@ -85,7 +85,6 @@ async fn sole_voter_goes_on_when_its_directory_is_moved_back() {
     let plan = Plan::new(1, "back");
     let mut member = plan.start(0, &data);
     plan.healthy().await;
-    eventually!(has_last_format(&data)).await;
     let learner = Plan::new(1, "learner");
     plan.reconfigure(&format!("member add new --learner --peer-urls {}", learner.peers[0]))
         .await
@@ -110,7 +109,6 @@ async fn sole_member_spares_a_restored_directory() {
     let plan = Plan::new(1, "replaced");
     let member = plan.start(0, &data);
     plan.healthy().await;
-    eventually!(has_last_format(&data)).await;
     plan.ctl(&format!("snapshot save {}", backup.display())).await.assert_success();
     plan.ctl(&format!("snapshot restore {} --data-dir {}", backup.display(), restored.display()))
         .await
@@ -185,7 +183,6 @@ async fn member_spares_an_earlier_copy_that_overwrites_its_open_files() {
     let plan = Plan::new(1, "cold");
     let member = plan.start(0, &data);
     plan.healthy().await;
-    eventually!(has_last_format(&data)).await;
     plan.ctl("put key value").await.assert_success();
     member.stop().await;
 
@@ -208,9 +205,8 @@ async fn member_spares_an_earlier_copy_that_overwrites_its_open_files() {
     assert_has_keys(&plan, &["key".to_owned()]).await;
 }
 
-/// An operator has begun to put an earlier copy back, one part after the other.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn member_does_not_take_a_replaced_log_for_damage() {
+async fn member_keeps_its_writes_when_its_log_is_replaced_by_an_earlier_one() {
     let directory = Directory::new();
     let data = directory.path().join("data");
     let earlier = directory.path().join("earlier");
@@ -222,9 +218,8 @@ async fn member_does_not_take_a_replaced_log_for_damage() {
 
     let segment = fs::read_dir(&earlier).unwrap().next().unwrap().unwrap();
     fs::rename(segment.path(), data.join("log").join(segment.file_name())).unwrap();
-    eventually!(member.log().contains("save a backup now") || member.log().contains("restarting")).await;
-    member.stop().await;
-    assert_eq!(pintle_testkit::visible_entries(&data.join("snapshots")).len(), 0);
+    eventually!(member.log().contains("repairing damaged data")).await;
+    assert_has_keys(&plan, &["key".to_owned()]).await;
 }
 
 /// `kubeadm reset` takes these steps, and `kubeadm join` needs an empty directory afterwards.
@@ -304,7 +299,7 @@ async fn assert_rescue_by_backup(activity: Activity) {
     };
     let acknowledged = delete_and_act(&plan, &data, EVERYTHING, activity, asks_for_backup).await;
 
-    plan.ctl("put late value").await.assert_failure("rejects writes");
+    plan.ctl("put late value").await.assert_failure("serves only backups");
     assert_eq!(get(&plan.clients[0], "/readyz").await.status, 503);
     assert_eq!(get(&plan.clients[0], "/livez").await.status, 200, "a kubelet must not restart the member");
     plan.ctl(&format!("snapshot save {}", backup.display())).await.assert_success();
@@ -328,7 +323,6 @@ async fn delete_and_act(
     mut is_done: impl FnMut() -> bool,
 ) -> Vec<String> {
     plan.healthy().await;
-    eventually!(has_last_format(data)).await;
 
     let storage = plan.storage();
     eventually!(storage.txn(put("first", "value")).await.is_ok()).await;
@@ -353,11 +347,6 @@ async fn delete_and_act(
     })
     .await;
     acknowledged
-}
-
-/// Whether the member has applied the last entry of a new cluster.
-fn has_last_format(data: &Path) -> bool {
-    fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#)
 }
 
 /// Deletes files and directories. They are moved away first, so that the member can't add to them meanwhile.

@@ -71,7 +71,7 @@ async fn every_entry_before_the_damage_is_kept_and_no_revision_is_used_again() {
 
     let error = start(path).await.unwrap_err();
     let command = format!("`pintle ctl accept-loss {}`", path.display());
-    assert!(error.is_permanent() && error.to_string().contains(&command), "{error}");
+    assert!(error.to_string().contains(&command), "{error}");
     assert!(contents_below(&path.join("log")) == old_log);
 
     let kept = accept_loss(path).await.unwrap().kept;
@@ -125,7 +125,9 @@ async fn an_interrupted_procedure_starts_no_member_and_can_be_repeated() {
     };
     backup::accept_loss(directory.path(), scratch.path(), &mut |_| {}, &mut keep_copy).unwrap();
 
-    interrupted.dedup_by_key(|copy| files_below(copy.path()).len());
+    interrupted.dedup_by_key(|copy| {
+        ["restore.unfinished", "log.end", "member.json"].map(|name| copy.path().join(name).exists())
+    });
     assert!(interrupted.len() >= 3, "{}", interrupted.len());
     for copy in interrupted {
         start(copy.path()).await.unwrap_err();

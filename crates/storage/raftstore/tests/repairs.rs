@@ -6,7 +6,7 @@ use futures_util::StreamExt;
 use futures_util::stream;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::files::Files;
-use pintle_raftstore::log::EntryId;
+use pintle_raftstore::log::{EntryId, WITNESS_FILE};
 use pintle_raftstore::node::{FatalError, Node, Part, StartError};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_raftstore::snapshots::SnapshotFile;
@@ -166,22 +166,21 @@ async fn no_entry_reaches_the_state_database_or_a_snapshot_before_the_log_has_sy
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_member_starts_without_one_incomplete_record_but_not_without_two() {
-    for later_writes in [0, 1] {
+async fn a_single_member_drops_an_incomplete_record_only_if_nothing_says_that_it_was_synced() {
+    for is_witnessed in [false, true] {
         let mut cluster = Cluster::start(1).await;
         cluster.node(0).put(put("early", "1")).await.unwrap();
+        let before = cluster.disks[0].root.bytes(WITNESS_FILE);
         cluster.node(0).put(put("torn", [PRECIOUS, &noise(500)].concat())).await.unwrap();
-        for _ in 0..later_writes {
-            cluster.node(0).put(put("later", "1")).await.unwrap();
-        }
         cluster.kill(0).await;
         cluster.tear(0);
 
-        if later_writes == 0 {
+        if is_witnessed {
+            assert!(matches!(cluster.restart(0).await, Err(StartError::Refused(FatalError::NotWhole(_)))));
+        } else {
+            cluster.disks[0].root.damage(WITNESS_FILE, |bytes| *bytes = before);
             cluster.restart(0).await.unwrap();
             assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
-        } else {
-            assert!(matches!(cluster.restart(0).await, Err(StartError::Refused(FatalError::NotWhole(_)))));
         }
     }
 }

@@ -139,7 +139,10 @@ impl Inner {
     }
 
     fn is_lagging(&self) -> bool {
-        if self.is_frozen() || self.recovery.state() == State::Rejoining {
+        if self.is_frozen() {
+            return !self.was_sole_voter();
+        }
+        if self.recovery.state() == State::Rejoining {
             return true;
         }
         if self.consensus.disk_stall().is_some() {

@@ -239,7 +239,7 @@ mod tests {
     fn a_damaged_segment_needs_a_state_with_all_its_entries() {
         let files = MemoryFiles::new();
         let mut first = log(&files, &[1; 5]);
-        let (sender, written) = std::sync::mpsc::channel();
+        let (sender, written) = std::sync::mpsc::sync_channel(1);
         first.append(Vec::new(), Box::new(move |outcome| sender.send(outcome).unwrap()));
         written.recv().unwrap().unwrap();
         first.rotation().request();

@@ -169,28 +169,25 @@ async fn a_member_that_lost_its_state_fetches_a_snapshot() {
 async fn a_member_that_lost_its_state_finds_members_added_later() {
     let mut members = Members::start(3).await;
     members.node(0).put(put("key")).await.unwrap();
-    let leader = members.leader().await;
-    let gone = (leader + 1) % 3;
-    let lost = (leader + 2) % 3;
+    let lost = (members.leader().await + 1) % 3;
 
-    members.node(leader).remove_member(members.id(gone)).await.unwrap();
-    members.stop(gone).await;
-
-    let socket = members::socket("http").await;
-    members.node(leader).add_member(vec![socket.url.clone()], false).await.unwrap();
-    let new = members.join(socket).await;
-    members.node(lost).linearize().await.unwrap();
+    // In the end, its flags name none of the other members.
+    for gone in [(lost + 1) % 3, (lost + 2) % 3] {
+        let socket = members::socket("http").await;
+        eventually!(members.node(lost).add_member(vec![socket.url.clone()], false).await).await;
+        let new = members.join(socket).await;
+        members.await_rejoin(new).await;
+        eventually!(members.node(lost).remove_member(members.id(gone)).await).await;
+        members.stop(gone).await;
+    }
 
     for round in 0..2 {
         snapshot(members.node(lost)).await;
-        members.node(leader).put(put(&format!("round-{round}"))).await.unwrap();
-        members.node(lost).linearize().await.unwrap();
+        eventually!(members.node(lost).put(put(&format!("round-{round}"))).await).await;
     }
     eventually!(members.node(lost).progress().purged > 0).await;
 
-    // No member has a snapshot yet, and only the new one is running to create one.
-    members.node(new).linearize().await.unwrap();
-    members.stop(leader).await;
     restart_without_state(&mut members, lost).await;
+    members.await_rejoin(lost).await;
     assert_eq!(keys(members.node(lost)).await, 3);
 }

@@ -66,10 +66,14 @@ async fn assert_serves(directory: &Path, value: &str) {
 }
 
 async fn assert_refused(directory: &Path, reason: &str) {
-    let before = files_below(directory);
+    // sled writes such a file for itself whenever it opens a database.
+    let is_of_sled = |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().starts_with("snap.");
+    let files = || files_below(directory).into_iter().filter(|path| !is_of_sled(path)).collect::<Vec<_>>();
+
+    let before = files();
     let error = start(directory).await.map(drop).unwrap_err().to_string();
     assert!(error.contains(reason), "{error}");
-    assert_eq!(files_below(directory), before);
+    assert_eq!(files(), before);
 }
 
 fn replace_member_directory(from: &Path, to: &Path) {
@@ -219,7 +223,7 @@ async fn a_copy_over_later_files_is_refused_and_a_copy_over_earlier_files_starts
     copy_directory(&directory, &later);
 
     copy_directory(&earlier, &directory);
-    assert_refused(&directory, "a copy was put over").await;
+    assert_refused(&directory, "pintle ctl accept-loss").await;
     accept_loss(&directory).await;
     assert_serves(&directory, "later").await;
 

@@ -271,8 +271,12 @@ fn a_snapshot_created_during_a_compaction_is_complete() {
         for snapshot in written.iter().step_by(1 + written.len() / 8) {
             let (files, received) = receive(&snapshot.read(0, usize::MAX).unwrap()).unwrap();
             let files = (*files).clone();
-            let restored = World { files, volume: MemoryVolume::new(), needed: Some(0), ..world.clone() };
-            let store = restored.open().unwrap();
+            let restored = World { files, volume: MemoryVolume::new(), ..world.clone() };
+            // Only the log can say that a received snapshot belongs to the member.
+            let mut found = FoundState::read(restored.options()).unwrap();
+            assert_eq!(found.applied(), None);
+            found.find_received(received.entry_id.index).unwrap();
+            let store = found.open().unwrap();
             assert_eq!(store.applied(), Some(received.entry_id));
             restored.check(&store, &format!("seed {seed}, from {}", snapshot.name));
         }

@@ -79,7 +79,7 @@ impl HistoryDirectory {
 
         let Some(file) = if_exists(File::open(self.path.join(name)))? else { return Ok(None) };
         let metadata = file.metadata()?;
-        Ok(metadata.is_file().then(|| (file, Extent { offset: 0, length: metadata.len() })))
+        Ok(metadata.is_file().then_some((file, Extent { offset: 0, length: metadata.len() })))
     }
 
     /// Names of the files and directories in a directory of the archive.

@@ -74,6 +74,14 @@ impl Inner {
         self.recovery.damage.borrow().is_some()
     }
 
+    /// Whether this frozen member has all acknowledged writes, and nobody else can add to them. It then still serves
+    /// reads. Otherwise an API server that embeds it would fail `/livez`, and a kubelet would destroy the last copy.
+    pub(in crate::node) fn was_sole_voter(&self) -> bool {
+        let term = self.consensus.log_position().term;
+        let has_led = self.store.applied().is_some_and(|applied| applied.term == term);
+        has_led && self.consensus.voter_sets().into_iter().flatten().eq([self.identity.member])
+    }
+
     /// Freezes this member. Only the first damage counts if several tasks find some.
     pub(in crate::node) fn report_damage(&self, part: Part, details: String) {
         self.consensus.disable_elections();

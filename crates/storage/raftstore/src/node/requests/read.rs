@@ -103,9 +103,12 @@ impl Inner {
         if self.store.awaits_first_revision() {
             return false;
         }
+        if self.is_frozen() {
+            return self.was_sole_voter();
+        }
 
         let applied_term = self.store.applied().map(|entry_id| entry_id.term);
-        applied_term.is_some() && !self.is_frozen() && self.consensus.sole_voter_term() == applied_term
+        applied_term.is_some() && self.consensus.sole_voter_term() == applied_term
     }
 
     /// Requests the read index from the leader and waits until it is applied here.
