@@ -72,9 +72,12 @@ impl Machines {
         self.tool("mount", &["-o", "loop"], &["image", "volume"], index)
     }
 
-    /// Drops the page cache of a volume that no process uses, and replays its journal.
-    async fn remount(&self, index: usize) {
-        eventually!(self.tool("umount", &[], &["volume"], index), "the volume is busy").await;
+    /// Drops the page cache of a volume, and replays its journal. It mounts a copy, because the mount namespace of another
+    /// test may keep the failed file system alive.
+    fn remount(&self, index: usize) {
+        assert!(self.tool("umount", &["--lazy"], &["volume"], index));
+        assert!(self.tool("cp", &["--sparse=always"], &["image", "copy"], index));
+        fs::rename(self.path("copy", index), self.path("image", index)).unwrap();
         assert!(self.mount(index));
     }
 
@@ -176,7 +179,7 @@ async fn any_two_members_serve_all_acknowledged_writes_after_a_power_cut() {
         let acknowledged = machines.shut_down_during_writes(round as u64).await;
         machines.members.iter_mut().flatten().for_each(Process::kill);
         for index in 0..MEMBERS {
-            machines.remount(index).await;
+            machines.remount(index);
         }
 
         let [absent, pair @ ..] = [0, 1, 2].map(|offset| (round + offset) % MEMBERS);
@@ -207,7 +210,7 @@ async fn members_exit_after_io_errors_and_return_with_their_volumes() {
             machines.start_member(index);
             eventually!(machines.members[index].as_mut().unwrap().has_ended(), "it runs on a failed volume")
                 .await;
-            machines.remount(index).await;
+            machines.remount(index);
         }
 
         (0..MEMBERS).for_each(|index| machines.start_member(index));

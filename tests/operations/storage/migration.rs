@@ -62,7 +62,7 @@ async fn every_data_directory_is_guarded_against_etcd() {
     fs::remove_file(path("first/member.json")).unwrap();
     fs::remove_file(path("first/member.copy")).unwrap();
     let ended = Apiserver::run(&[&format!("--embedded-storage={}", text("first"))]).await;
-    assert!(ended.stderr.contains("member.json can't be read"), "{ended:?}");
+    assert!(ended.stderr.contains("no member.json says whose it is"), "{ended:?}");
 }
 
 /// Client of an etcd that was just started; waits until it responds.

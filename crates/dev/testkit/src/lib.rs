@@ -16,7 +16,7 @@ pub mod random;
 
 pub use pintle_launcher::pki;
 
-/// The entries of a directory that `ls` shows. A member keeps hidden stamps beside its snapshots, for example.
+/// The entries of a directory that `ls` shows.
 pub fn visible_entries(directory: &std::path::Path) -> Vec<std::path::PathBuf> {
     let entries = directory.read_dir().unwrap().map(Result::unwrap);
     let visible = entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));

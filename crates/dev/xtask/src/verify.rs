@@ -29,7 +29,7 @@ const SIMULATIONS: [&str; 5] = [
     // found each time.
     "--damage=196 --seed=3000 --threads=2",
     // Each mishap in each size of cluster.
-    "--mishaps --seed=0 --seeds=45 --threads=2 --minutes=60",
+    "--mishaps --seed=0 --seeds=55 --threads=2 --minutes=60",
     // This run goes on after its time until it has observed each guarantee.
     "--api-servers=2 --fault-seconds=4 --threads=2 --minutes=0.25",
 ];
