@@ -37,6 +37,10 @@ async fn emptied_member_waits_to_be_stopped_and_rejoins_when_it_is_told_to() {
         member.log().contains("stop this member instead")
     };
     let acknowledged = delete_and_act(&plan, &data, EVERYTHING, Activity::Writes, is_frozen).await;
+    let errors = || member.log().matches(" ERROR ").count();
+    let errors_before = errors();
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert!(errors() < errors_before + 5, "errors bury the advice");
     member.stop().await;
 
     let (_, log) = plan.start(0, &data).ended().await;

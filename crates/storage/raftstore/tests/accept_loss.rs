@@ -130,7 +130,8 @@ async fn an_interrupted_procedure_starts_no_member_and_can_be_repeated() {
     });
     assert!(interrupted.len() >= 3, "{}", interrupted.len());
     for copy in interrupted {
-        start(copy.path()).await.unwrap_err();
+        let error = start(copy.path()).await.unwrap_err().to_string();
+        assert!(error.contains("`pintle ctl accept-loss"), "{error}");
         accept_loss(copy.path()).await.unwrap();
         let node = start(copy.path()).await.unwrap();
         assert_eq!(eventually!(node.range(&get_all()).await).await.kvs.len(), 5);

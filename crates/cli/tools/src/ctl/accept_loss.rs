@@ -36,7 +36,7 @@ fn restore_in_place(directory: &Path, scratch: &Path) -> Result<(), BackupError>
         backup::accept_loss(directory, scratch, &mut print, &mut progress::of_stages())?;
 
     outln!(
-        "Restored {} keys as of revision {}. Later writes are lost.",
+        "Restored {} keys as of revision {}. Any later writes are lost.",
         restored.records,
         restored.backed_up
     );

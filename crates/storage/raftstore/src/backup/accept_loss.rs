@@ -13,14 +13,13 @@ use super::{BackupError, Bump, Progress, RestoreOptions, Restored, restore_at, s
 use crate::files::permissions;
 use crate::log::WITNESS_FILE;
 use crate::node::directory::etcd_guard::GUARD_DIRECTORY;
-use crate::node::directory::restore_guard::{self, PARTS, UNFINISHED};
+use crate::node::directory::restore_guard::{self, PARTS, PROCEDURE_BACKUP};
 use crate::node::{MEMBER_COPY, MEMBER_FILE};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-const BACKUP: &str = "accept-loss.db";
 const KEPT: &str = "before-accept-loss-";
 
 /// What [`accept_loss`] has done.
@@ -46,9 +45,9 @@ pub fn accept_loss(
 ) -> Result<Accepted, BackupError> {
     let failed = |source| BackupError::Io { path: path.to_owned(), source };
     let directory = stopped_dir::lock(path)?;
-    let backup = path.join(BACKUP);
+    let backup = path.join(PROCEDURE_BACKUP);
 
-    if !(backup.exists() && path.join(UNFINISHED).exists()) {
+    if !restore_guard::is_procedure_interrupted(path) {
         let remains =
             Remains::read_at(Arc::new(StoppedDataDir::open(Arc::clone(&directory), scratch, progress)?))?;
         on_read(&remains.summary);

@@ -5,8 +5,9 @@ use super::stopped_dir::{self, StoppedDataDir};
 use super::{BackupError, Progress, add_hash};
 use crate::files::permissions::file_options;
 use crate::log::{self, EntryId};
+use crate::node::directory::restore_guard;
 use crate::node::recovery::inspection::{Flaw, FoundFiles, unreadable_log};
-use crate::node::{DataDir, Identity, MemberFile, StartError};
+use crate::node::{DataDir, DataDirError, Identity, MemberFile, StartError};
 use crate::raft::{self, Member};
 use crate::snapshots::SnapshotError;
 use crate::store::{self, MemoryLimits, Store};
@@ -58,6 +59,9 @@ impl Remains {
     /// # Errors
     /// If the directory is in use or not a data directory. Damage is no error.
     pub fn read(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Remains, BackupError> {
+        if restore_guard::is_procedure_interrupted(path) {
+            return Err(DataDirError::ProcedureInterrupted(path.to_owned()).into());
+        }
         Remains::read_at(Arc::new(StoppedDataDir::open(stopped_dir::lock(path)?, scratch, progress)?))
     }
 

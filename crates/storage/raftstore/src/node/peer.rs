@@ -44,6 +44,10 @@ impl Node {
         &self,
         requests: BoxStream<'static, PeerResult<wire::AppendRequest>>,
     ) -> BoxStream<'static, PeerResult<wire::AppendResponse>> {
+        if let Err(error) = self.check_consensus_runs() {
+            return stream::iter([Err(error)]).boxed();
+        }
+
         // A directory without an ID must not acknowledge anything in the name of the member that was here before.
         let in_raft = self.inner.recovery.wait_for(State::is_in_raft);
         let inner = Arc::clone(&self.inner);
@@ -51,6 +55,11 @@ impl Node {
             requests.take_while(move |_| std::future::ready(inner.recovery.state() != State::Rejoining));
         let requests = stream::once(in_raft.map(|()| requests)).flatten().take_until(self.stopped()).boxed();
         self.inner.consensus.append(requests).take_until(self.stopped()).boxed()
+    }
+
+    /// openraft logs an error for each message after it has stopped, which would bury the advice of a frozen member.
+    fn check_consensus_runs(&self) -> PeerResult<()> {
+        if self.working.is_cancelled() { Err(unavailable("it has left Raft")) } else { Ok(()) }
     }
 
     /// Completes when this member stops. The streams of other members do not end by themselves.
@@ -63,6 +72,7 @@ impl Node {
     /// # Errors
     /// [`PeerError::Rejected`].
     pub async fn vote_for_peer(&self, request: wire::VoteRequest) -> PeerResult<wire::VoteResponse> {
+        self.check_consensus_runs()?;
         self.inner.consensus.vote(request).await
     }
 

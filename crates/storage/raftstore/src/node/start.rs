@@ -117,7 +117,7 @@ pub enum StartError {
     #[error(transparent)]
     DataDir(#[from] DataDirError),
     /// The log can't be opened.
-    #[error(transparent)]
+    #[error("the log can't be opened ({0}); start the member again when the cause has passed")]
     Log(#[from] log::OpenError),
     /// The state can't be opened.
     #[error(transparent)]

@@ -16,7 +16,7 @@ use std::io;
 /// Why a log does not continue a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Gap {
-    #[error("its log is damaged in a part that its state does not cover")]
+    #[error("a damaged segment of its log may have entries that its state lacks")]
     DamagedLog,
     #[error("neither its state database nor a snapshot reaches entry {0}, after which its log begins")]
     StateBehind(u64),

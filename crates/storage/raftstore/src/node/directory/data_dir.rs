@@ -36,6 +36,12 @@ pub enum DataDirError {
         /// What has gone wrong.
         fault: crate::node::RestoreFault,
     },
+    /// The offline procedure was interrupted. The directory has the only copy of the data.
+    #[error(
+        "`pintle ctl accept-loss` has not finished in {}. Delete nothing there, and run that command again",
+        .0.display()
+    )]
+    ProcedureInterrupted(PathBuf),
     /// `member.json` can't be read.
     #[error("{} can't be read: {reason}", path.display())]
     Unreadable {

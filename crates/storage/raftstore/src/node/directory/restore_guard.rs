@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 /// Name of the file that exists while a restore runs.
 pub(crate) const UNFINISHED: &str = "restore.unfinished";
+/// Name of the backup from which the offline procedure restores a directory in its place.
+pub(crate) const PROCEDURE_BACKUP: &str = "accept-loss.db";
 /// The directories that hold the data. Each can be on a volume of its own.
 pub(crate) const PARTS: [&str; 3] = ["log", "snapshots", "state"];
 const CHECKED_BYTES: u64 = 64 << 10;
@@ -60,9 +62,15 @@ pub(crate) fn check(data_dir: &Path) -> Result<(), DataDirError> {
     let path = data_dir.to_owned();
     match find_fault(data_dir) {
         Ok(None) => Ok(()),
+        Ok(Some(_)) if is_procedure_interrupted(data_dir) => Err(DataDirError::ProcedureInterrupted(path)),
         Ok(Some(fault)) => Err(DataDirError::NotRestored { path, fault }),
         Err(source) => Err(DataDirError::Io { path, source }),
     }
+}
+
+/// Whether the offline procedure has saved its backup, and has not finished the restore of it.
+pub(crate) fn is_procedure_interrupted(data_dir: &Path) -> bool {
+    [PROCEDURE_BACKUP, UNFINISHED].iter().all(|name| data_dir.join(name).exists())
 }
 
 fn find_fault(data_dir: &Path) -> io::Result<Option<RestoreFault>> {

@@ -23,7 +23,7 @@ impl Recovery {
                 self.options.name
             ),
             Reason::NoMajority => format!(
-                "It waits for a majority of the voters, and can't count itself. Start the other members.{absent} {}",
+                "It waits for a majority of the voters, and can't count itself. Start the other members; those that wait, too, don't respond.{absent} {}",
                 self.procedure_of_cluster()
             ),
             Reason::DirectoryGone => advice_when_gone(&self.options.directory),
@@ -62,7 +62,7 @@ impl Recovery {
         let member = self.identity().member;
         let problem = self.describe(flaw);
         let consent = format!("`touch {}`", quoted(&self.options.directory.join(CONSENT_FILE)));
-        let mount = "The member has changed nothing. If a volume is not mounted, mount it and start the member again.";
+        let mount = "The member has changed no data. If a volume is not mounted, mount it and start the member again.";
 
         match refusal {
             Refusal::Removed => FatalError::Removed { member },
