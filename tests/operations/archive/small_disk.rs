@@ -136,6 +136,19 @@ async fn history_outlasts_a_disk_that_is_full_without_it_too() {
 }
 
 #[tokio::test]
+async fn member_without_inodes_rejects_puts_but_not_deletes() {
+    let Some(disk) = SmallDisk::mount().await else { return };
+    let cluster = format!("--initial-cluster={}", disk.plan.initial_cluster());
+    let flags = [&*cluster, &format!("--disk-reserve-bytes={RESERVE}")];
+    let _member = disk.plan.start_with(0, &disk.directory.path().join("data"), &flags);
+    eventually!(disk.write(1).await).await;
+
+    disk.take_inodes();
+    eventually!(disk.write(1).await.is_err(), "writes are accepted without inodes").await;
+    assert_eq!(disk.plan.ctl("del key").await.assert_success().trim(), "1");
+}
+
+#[tokio::test]
 async fn member_starts_without_bytes_or_inodes_and_reports_no_damage() {
     let Some(disk) = SmallDisk::mount().await else { return };
     let member = disk.start();

@@ -165,9 +165,9 @@ impl DataDir for Disk {
         Ok(Arc::new(Faulty::new(self, Device::State, self.volume.clone())))
     }
 
-    fn free(&self) -> io::Result<u64> {
+    fn free(&self) -> io::Result<Room> {
         self.space.measurements.fetch_add(1, Ordering::Relaxed);
-        Ok(self.free_bytes())
+        Ok(Room { bytes: self.free_bytes(), inodes: u64::MAX })
     }
 
     fn set_reserve(&self, bytes: u64) -> io::Result<u64> {

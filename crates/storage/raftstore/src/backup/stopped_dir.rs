@@ -103,7 +103,7 @@ impl DataDir for StoppedDataDir {
         }
     }
 
-    fn free(&self) -> io::Result<u64> {
+    fn free(&self) -> io::Result<Room> {
         self.directory.free()
     }
 

@@ -22,7 +22,7 @@ impl Room {
         Room { bytes: disk.f_bavail.saturating_mul(disk.f_frsize), inodes }
     }
 
-    /// The bytes that can be used: none without inodes. So all that handles a full disk also handles that.
+    /// The bytes that can be used: none without inodes. So all that needs a new file takes that for a full disk.
     pub(crate) fn usable_bytes(self) -> u64 {
         if self.inodes < INODES_MIN { 0 } else { self.bytes }
     }

@@ -358,6 +358,8 @@ pub struct Rotation {
     removed: AtomicU64,
     /// The number and the inode of the open segment.
     open_file: RwLock<Option<(u64, Option<Inode>)>>,
+    /// Unused bytes of the open segment.
+    unused: AtomicU64,
 }
 
 impl Rotation {
@@ -375,6 +377,15 @@ impl Rotation {
     /// Whether the segment that [`request`](Self::request) has returned is removed, and so all before it.
     pub fn is_removed(&self, segment: u64) -> bool {
         segment <= self.removed.load(Ordering::SeqCst)
+    }
+
+    /// Bytes of records that can be written before the log needs a new file.
+    pub fn unused_bytes(&self) -> u64 {
+        self.unused.load(Ordering::Relaxed)
+    }
+
+    fn note_unused(&self, open: &segment::OpenSegment) {
+        self.unused.store(marker::offset(open.size).saturating_sub(open.at), Ordering::Relaxed);
     }
 
     fn is_ended(&self, segment: u64) -> bool {

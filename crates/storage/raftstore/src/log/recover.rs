@@ -69,6 +69,7 @@ impl FoundLog {
         let rotation = Arc::new(Rotation::new(numbers.first().copied().unwrap_or(1), newest_number));
         if let Some(open) = &open {
             rotation.note_created(open.number, &*open.file);
+            rotation.note_unused(open);
         }
         let segments = Segments {
             sealed,

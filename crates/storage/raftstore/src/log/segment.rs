@@ -103,6 +103,7 @@ impl Segments {
         open.at = written.offset;
         open.last = open.last.max(last);
         self.last = last;
+        self.rotation.note_unused(open);
         self.witness.note_end(written)?;
 
         // One zeroed block would destroy these records and their marker, so only the witness can show their loss.

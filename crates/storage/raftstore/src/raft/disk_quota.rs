@@ -105,7 +105,7 @@ impl DiskQuota {
                 free,
                 reserve,
                 copy,
-                "disk space is low (alarm NOSPACE): writes that grow the data are rejected unless a majority of \
+                "disk space or inodes are low (alarm NOSPACE): writes that grow the data are rejected unless a majority of \
                  members has space; delete keys and compact, or enlarge the disk"
             ),
             DiskSpace::Exhausted => {

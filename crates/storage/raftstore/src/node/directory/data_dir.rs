@@ -103,11 +103,11 @@ pub trait DataDir: Debug + Send + Sync {
     /// [`DataDirError`].
     fn volume(&self, cache_bytes: u64) -> Result<Arc<dyn Volume>, DataDirError>;
 
-    /// Free disk space in bytes; 0 if the disk lacks inodes.
+    /// Free bytes and inodes of the disk.
     ///
     /// # Errors
     /// I/O error.
-    fn free(&self) -> io::Result<u64>;
+    fn free(&self) -> io::Result<Room>;
 
     /// Reserves this many bytes of the disk for the member, replacing the previous reservation. Returns the reserved
     /// number, which is smaller if there is not enough space. Reducing it succeeds even on a full disk.
@@ -164,7 +164,7 @@ impl DataDir for LocalDataDir {
         }
     }
 
-    fn free(&self) -> io::Result<u64> {
+    fn free(&self) -> io::Result<Room> {
         LocalDataDir::free(self)
     }
 

@@ -132,9 +132,9 @@ impl LocalDataDir {
         self.path.join("state")
     }
 
-    /// Free disk space for this user in bytes; 0 if the disk lacks inodes.
-    pub(crate) fn free(&self) -> io::Result<u64> {
-        Ok(Room::free_on(&rustix::fs::statvfs(&self.path)?).usable_bytes())
+    /// What this user can still take of the disk.
+    pub(crate) fn free(&self) -> io::Result<Room> {
+        Ok(Room::free_on(&rustix::fs::statvfs(&self.path)?))
     }
 }
 

@@ -16,9 +16,10 @@ pub(super) use room::make_room_for_start;
 use super::{Inner, Node, NodeError, Result};
 use crate::compression::scaled;
 use crate::executor::{self, Device};
-use crate::files::RoomMade;
+use crate::files::{Room, RoomMade};
 use crate::raft::ReservedSpace;
 use crate::snapshots::SnapshotError;
+use crate::store::exhausted_below;
 use pintle_storage::{Error, Reason};
 use pintle_wire::etcdserverpb::TxnRequest;
 use pintle_wire::pintle::command::command::Command;
@@ -144,10 +145,18 @@ impl Inner {
         made.map(drop)
     }
 
-    /// Free disk space in bytes. A network file system may take long to tell.
-    async fn free_space(&self) -> io::Result<u64> {
+    /// A network file system may take long to tell.
+    async fn free_space(&self) -> io::Result<Room> {
         let data_dir = Arc::clone(&self.data_dir);
         executor::blocking(move || data_dir.free()).await.map_err(io::Error::other)?
+    }
+
+    /// What counts as free on a disk without inodes. The open segment still takes entries, so reads and deletes go on
+    /// until its last eighth, which is for the entries that arrive before the next measurement.
+    fn free_without_inodes(&self) -> u64 {
+        let margin = self.resource_limits.log.segment_bytes / 8;
+        let unused = self.log_rotation.unused_bytes().checked_sub(margin);
+        unused.map_or(0, |unused| exhausted_below(self.resource_limits.reserve_bytes) + unused)
     }
 
     /// Records the free space in the quota and on the disk. Returns the latter, in bytes.
@@ -159,11 +168,16 @@ impl Inner {
 
         // Before and after: a copy that proceeds meanwhile must not count twice.
         let copy = self.store.space_for_copy();
-        let free = self.free_space().await?;
+        let room = self.free_space().await?;
+        let free = room.usable_bytes();
         let reserve = self.resource_limits.reserve_bytes;
         let copy = if reserve == 0 { 0 } else { copy.min(self.store.space_for_copy()) };
 
-        self.disk_quota.note_free(reserve, copy, free, expendable_bytes);
+        if free == room.bytes {
+            self.disk_quota.note_free(reserve, copy, free, expendable_bytes);
+        } else {
+            self.disk_quota.note_free(reserve, copy, room.bytes.min(self.free_without_inodes()), 0);
+        }
         if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
             self.decide_growth();
         }
@@ -206,7 +220,7 @@ impl Inner {
     /// Measures the disk. What can't be measured does not count as available. May block.
     pub(super) fn disk_size(&self) -> DiskSize {
         // An error is logged by the task that watches the disk space.
-        let free = self.data_dir.free().unwrap_or_default();
+        let free = self.data_dir.free().unwrap_or_default().usable_bytes();
         let state = self.store.file_size().unwrap_or_default();
         let snapshot = self.store.newest_snapshot().map_or(0, |snapshot| snapshot.size);
 

@@ -69,7 +69,7 @@ impl DataDir for Fenced<dyn DataDir> {
         Ok(self.fence(self.checked_directory()?.volume(cache_bytes)?))
     }
 
-    fn free(&self) -> io::Result<u64> {
+    fn free(&self) -> io::Result<Room> {
         self.inner.free()
     }
 
