@@ -185,6 +185,11 @@ impl Simulation {
             }
         }
 
+        // It has applied the write that the others have lost.
+        if self.may_refuse && matches!(reason, FatalError::Contradicted { .. }) {
+            return self.shut_down(address);
+        }
+
         let host = &self.hosts[address];
         if matches!(reason, FatalError::Rejoined { .. })
             || (host.is_damaged && reason.is_repaired_by_restart())

@@ -47,8 +47,8 @@ pub enum Verdict {
     Harmless,
     /// The members have stopped and named the offline procedure, which has restored them.
     Stopped,
-    /// The last write is lost on all members that had it, in a way that a power loss before its acknowledgement
-    /// also explains. The cluster has started.
+    /// The last write is lost on a member in a way that a power loss before its acknowledgement also explains, and no
+    /// other member with that write has taken part in the next election.
     Undecidable,
     /// Anything else.
     Wrong,
@@ -121,14 +121,13 @@ impl Sweep {
             return self.judge_stop(target, &keys_of_all_members);
         }
         self.script.write()?;
+        if looks_interrupted(target, kind, moment) {
+            self.script.simulation.agreement = Agreement::default();
+        }
 
         let lost = self.script.lost_keys()?;
         if !lost.is_empty() {
-            // Only these can leave the zeros that an interrupted write leaves, and only a crash interrupts one.
-            let looks_interrupted = matches!(target, Target::LogEnd | Target::Log)
-                && matches!(kind, Damage::ZeroedBlock | Damage::LostWrite | Damage::MisplacedWrite)
-                && matches!(moment, Moment::Killed | Moment::PowerLoss);
-            if self.layout == Layout::OneOfThree || !looks_interrupted || lost.len() > 1 {
+            if !looks_interrupted(target, kind, moment) || lost.len() > 1 {
                 return Err(format!("the acknowledged writes of {lost:?} are lost"));
             }
             return Ok(Verdict::Undecidable);
@@ -238,8 +237,11 @@ impl Sweep {
                 log.lose_write(&newest, 0);
             }
         }
-        if self.layout != Layout::OneOfThree {
-            // A lost entry would be replaced by another one. The verdict deals with that.
+        // A lost entry would be replaced by another one. The verdict deals with that.
+        if looks_interrupted(target, kind, moment) {
+            self.script.simulation.agreement = Agreement::disabled();
+            self.script.simulation.may_refuse = true;
+        } else if self.layout != Layout::OneOfThree {
             self.script.simulation.agreement = Agreement::default();
             self.script.simulation.may_refuse = true;
         }
@@ -314,6 +316,13 @@ impl Sweep {
         }
         Ok(())
     }
+}
+
+/// Only this damage can leave the zeros that an interrupted write leaves, and only a power loss interrupts one.
+fn looks_interrupted(target: Target, kind: Damage, moment: Moment) -> bool {
+    matches!(target, Target::LogEnd | Target::Log)
+        && matches!(kind, Damage::ZeroedBlock | Damage::LostWrite | Damage::MisplacedWrite)
+        && moment == Moment::PowerLoss
 }
 
 /// Checks that the files which can't be rebuilt from others are intact, as a start would find them.

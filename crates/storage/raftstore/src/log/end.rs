@@ -107,7 +107,8 @@ impl FoundLog {
         }
 
         let tail = self.newest.as_ref()?;
-        if self.is_newer_than_witness(tail) {
+        // A copy leaves its own last segment without a seal. Without such damage, only the witness is outdated.
+        if self.is_newer_than_witness(tail) && !self.damage.is_empty() {
             return Some(tail.damage("it is newer than log.end, as after a copy was put over the directory"));
         }
         if witnessed > tail.position() || tail.marker.is_some_and(|marker| marker.synced.offset > tail.end) {
@@ -270,18 +271,22 @@ mod tests {
     }
 
     #[test]
-    fn a_segment_that_is_newer_than_the_witness_is_damage() {
+    fn a_segment_that_is_newer_than_the_witness_is_damage_only_after_a_copy() {
         let segments = MemoryFiles::new();
         let witness = MemoryFiles::new();
         let mut log = read(segments.clone(), witness.clone()).open(None).unwrap();
         assert!(append(&mut log, 0, 100));
-        let earlier = witness.bytes(WITNESS_FILE);
+        let earlier_witness = witness.bytes(WITNESS_FILE);
+        let earlier_segment = segments.bytes(&segment::name(1));
         assert!(append(&mut log, 1, SEGMENT_BYTES));
         drop(log);
 
-        witness.damage(WITNESS_FILE, |bytes| *bytes = earlier);
+        witness.damage(WITNESS_FILE, |bytes| *bytes = earlier_witness);
+        assert_eq!(read(segments.clone(), witness.clone()).damage(), []);
+
+        segments.damage(&segment::name(1), |bytes| *bytes = earlier_segment);
         let found = read(segments, witness);
-        assert_eq!((found.damage().len(), found.last_written()), (1, None));
+        assert_eq!((found.damage().len(), found.damaged_through()), (2, None));
     }
 
     #[test]
