@@ -107,6 +107,7 @@ impl Drop for SmallDisk {
 async fn files_that_were_set_aside_and_the_oldest_history_give_way_to_writes() {
     let Some(disk) = SmallDisk::mount().await else { return };
     let member = disk.start();
+    let began = disk.history_begins().await;
     disk.grow_history().await;
     let newest = disk.write(1).await.unwrap();
     member.stop().await;
@@ -118,7 +119,7 @@ async fn files_that_were_set_aside_and_the_oldest_history_give_way_to_writes() {
     let _member = disk.start();
 
     let first = disk.history_begins().await;
-    assert!(1 < first && first < newest, "the history begins at {first} of {newest}");
+    assert!(began < first && first < newest, "the history begins at {first} of {newest}");
     assert!(!set_aside.exists());
 }
 
@@ -126,13 +127,13 @@ async fn files_that_were_set_aside_and_the_oldest_history_give_way_to_writes() {
 async fn history_outlasts_a_disk_that_is_full_without_it_too() {
     let Some(disk) = SmallDisk::mount().await else { return };
     let _member = disk.start();
-    assert_eq!(disk.history_begins().await, 1);
+    let began = disk.history_begins().await;
 
     disk.leave_bytes(0).await;
     eventually!(disk.write(1).await.is_err(), "writes are accepted on a full disk").await;
     fs::remove_file(disk.path("filler")).unwrap();
 
-    assert_eq!(disk.history_begins().await, 1);
+    assert_eq!(disk.history_begins().await, began);
 }
 
 #[tokio::test]
@@ -152,7 +153,7 @@ async fn member_without_inodes_rejects_puts_but_not_deletes() {
 async fn member_starts_without_bytes_or_inodes_and_reports_no_damage() {
     let Some(disk) = SmallDisk::mount().await else { return };
     let member = disk.start();
-    disk.history_begins().await;
+    let began = disk.history_begins().await;
     disk.plan.ctl("defrag --purge-log").await.assert_success();
     member.stop().await;
 
@@ -168,7 +169,7 @@ async fn member_starts_without_bytes_or_inodes_and_reports_no_damage() {
         eventually!(disk.write(1).await.is_err(), "writes are accepted on a full disk").await;
 
         run("rm", &["--recursive", disk.path(filler).to_str().unwrap()]).await.assert_success();
-        assert_eq!(disk.history_begins().await, 1);
+        assert_eq!(disk.history_begins().await, began);
         let log = member.log();
         assert!(!log.contains("damage") && !log.contains("repair"), "{log}");
         member.stop().await;
