@@ -84,7 +84,7 @@ impl Simulation {
     pub(super) fn handle_process_events(&mut self) {
         for address in 0..HOSTS {
             match self.hosts[address].take_event(&self.net) {
-                ProcessEvent::None => {}
+                ProcessEvent::None => self.stop_if_frozen(address),
                 ProcessEvent::Started => {
                     self.net.note(format_args!("{address} has started"));
                     self.check_log_repairs(address);
@@ -108,6 +108,20 @@ impl Simulation {
                     self.crash(address, power_loss);
                 }
             }
+        }
+    }
+
+    /// Row 6 of the table of mishaps: a member whose open files were deleted waits until the operator stops it. The
+    /// mishaps have an operator of their own.
+    fn stop_if_frozen(&mut self, address: Address) {
+        let host = &self.hosts[address];
+        let advice = host.node().filter(|node| node.is_frozen()).and_then(|node| node.recovery_status());
+        if host.is_damaged
+            && !self.may_exit
+            && advice.is_some_and(|advice| advice.contains("stop this member"))
+        {
+            self.count("FrozenMembers");
+            self.crash(address, false);
         }
     }
 

@@ -117,12 +117,7 @@ impl Sweep {
         if moment == Moment::Running {
             self.script.run_for(SCRUB_TIME);
         }
-        let mut recovery = self.script.await_recovery();
-        if recovery.is_err() && (kind, moment) == (Damage::MissingFile, Moment::Running) {
-            self.stop_frozen_members();
-            recovery = self.script.await_recovery();
-        }
-        if recovery.is_err() {
+        if self.script.await_recovery().is_err() {
             return self.judge_stop(target, &keys_of_all_members);
         }
         self.script.write()?;
@@ -259,16 +254,6 @@ impl Sweep {
             self.start_stopped(|_| true);
         }
         Ok(())
-    }
-
-    /// Row 6 of the table of mishaps: a member whose open files were deleted waits for the operator.
-    fn stop_frozen_members(&mut self) {
-        let simulation = &mut self.script.simulation;
-        for address in simulation.running() {
-            if simulation.hosts[address].node().is_some_and(|node| node.is_frozen()) {
-                simulation.crash(address, false);
-            }
-        }
     }
 
     fn start_stopped(&mut self, is_wanted: impl Fn(Address) -> bool) {
