@@ -336,7 +336,7 @@ impl Client {
         kind: &'static str,
         call: impl FnOnce(&Embedded) -> StorageFuture<'_, T> + Send + 'static,
     ) -> Result<T, Error> {
-        let options = RequestOptions { from: CLIENTS, to: host, member: None, time: REQUEST_TIMEOUT, kind };
+        let options = RequestOptions { from: CLIENTS, to: host, time: REQUEST_TIMEOUT, kind };
         let response = self.net.call(options, move |node| {
             async move {
                 let storage = Embedded::new(node);

@@ -185,8 +185,7 @@ impl Operator {
     ) -> Option<Result<T, NodeError>> {
         let running: Vec<Address> = (0..HOSTS).filter(|address| self.net.up(*address).is_some()).collect();
         let to = *self.random.pick(&running)?;
-        let options =
-            RequestOptions { from: CLIENTS, to, member: None, time: CHANGE_TIMEOUT, kind: "operate" };
+        let options = RequestOptions { from: CLIENTS, to, time: CHANGE_TIMEOUT, kind: "operate" };
         self.net.call(options, move |node| work(node).map(Ok).boxed()).await.ok()
     }
 

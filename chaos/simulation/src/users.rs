@@ -144,8 +144,7 @@ impl Client {
         host: Address,
         call: impl FnOnce(Node) -> F + Send + 'static,
     ) -> Option<Result<T, AuthError>> {
-        let options =
-            RequestOptions { from: CLIENTS, to: host, member: None, time: REQUEST_TIMEOUT, kind: "user" };
+        let options = RequestOptions { from: CLIENTS, to: host, time: REQUEST_TIMEOUT, kind: "user" };
         match self.net.call(options, move |node| call(node).map(Ok).boxed()).await {
             Ok(Ok(response)) => Some(Ok(response)),
             Ok(Err(NodeError::Auth(error))) => Some(Err(error)),

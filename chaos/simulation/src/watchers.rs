@@ -74,8 +74,7 @@ impl Watcher {
         let progress_interval = Duration::from_millis(self.random.within(10, 400));
         let watch_options = WatchOptions { range, prev, from, over_etcd_api, progress_interval };
 
-        let options =
-            RequestOptions { from: CLIENTS, to: host, member: None, time: START_TIMEOUT, kind: "watch" };
+        let options = RequestOptions { from: CLIENTS, to: host, time: START_TIMEOUT, kind: "watch" };
         let begun = self.net.call(options, move |node| {
             async move {
                 Handle::current().spawn(serve(node, watch_options, sender));

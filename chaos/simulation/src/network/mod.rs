@@ -24,7 +24,7 @@ use crate::trace::Trace;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use pintle_raftstore::node::Node;
-use pintle_raftstore::raft::{PeerError, Rejection};
+use pintle_raftstore::raft::PeerError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -282,7 +282,7 @@ impl Network {
         request: RequestOptions,
         work: impl FnOnce(Node) -> BoxFuture<'static, Result<T, PeerError>> + Send + 'static,
     ) -> Result<T, PeerError> {
-        let RequestOptions { from, to, member, time, kind } = request;
+        let RequestOptions { from, to, time, kind } = request;
         if from != CLIENTS && self.0.lock().firewalled.contains(&to) {
             tokio::time::sleep(time.min(Duration::from_micros(LOSS_DELAY))).await;
             return Err(PeerError::TimedOut);
@@ -300,11 +300,6 @@ impl Network {
                 reply(net, Err(PeerError::Unreachable("connection refused".to_owned())));
                 return;
             };
-            if member.is_some_and(|member| member != up.node.identity().member) {
-                let rejection = Rejection::PermissionDenied("another member".to_owned());
-                reply(net, Err(PeerError::Rejected(rejection)));
-                return;
-            }
 
             let net = net.clone();
             up.runtime.spawn(async move {
@@ -341,7 +336,6 @@ impl Network {
 pub(crate) struct RequestOptions {
     pub(crate) from: Address,
     pub(crate) to: Address,
-    pub(crate) member: Option<u64>,
     /// Timeout, on the sender's clock.
     pub(crate) time: Duration,
     pub(crate) kind: &'static str,

@@ -48,8 +48,7 @@ impl Transport for NodeTransport {
         Box::pin(async move {
             let to = address(urls).ok_or_else(unknown_address)?;
             let from = self.address;
-            let options =
-                RequestOptions { from, to, member: None, time: INTRODUCE_TIMEOUT, kind: "introduce" };
+            let options = RequestOptions { from, to, time: INTRODUCE_TIMEOUT, kind: "introduce" };
             self.net.call(options, |node| async move { Ok(node.introduce_for_peer()) }.boxed()).await
         })
     }
@@ -105,14 +104,14 @@ impl PeerConnection {
     ) -> Result<T, PeerError> {
         let PeerConnection { member, cluster, id, .. } = *self;
         let from = self.from.address;
-        let options = RequestOptions { from, to: self.address()?, member: Some(id), time, kind };
+        let options = RequestOptions { from, to: self.address()?, time, kind };
 
         let access = required_access(kind);
         let admitted = move |node: Node| {
             async move {
-                if kind != "introduce" {
-                    check_recipient(&node, cluster)?;
-                }
+                // An introduction names no cluster.
+                let cluster = if kind == "introduce" { None } else { Some(cluster) };
+                check_recipient(&node, cluster, id)?;
                 if let Some(access) = access {
                     PeerAccess::new(node.clone()).admit(member, access).await?;
                 }
@@ -160,7 +159,7 @@ impl PeerConnection {
 
         let deliver = move |net: &Network| {
             let Some(up) = net.up(to).filter(|up| up.node.identity().member == id) else { return };
-            if check_recipient(&up.node, cluster).is_err() {
+            if check_recipient(&up.node, Some(cluster), id).is_err() {
                 return;
             }
 
@@ -174,13 +173,16 @@ impl PeerConnection {
     }
 }
 
-/// Checks the cluster that a request for this member names, as over gRPC.
-fn check_recipient(node: &Node, cluster: u64) -> Result<(), PeerError> {
-    node.check_recipient(cluster, node.identity().member)?;
-    if cluster != node.identity().cluster {
-        return Err(PeerError::Rejected(Rejection::PermissionDenied("another cluster".to_owned())));
+/// Checks the cluster and the member that a request names, in the same order as over gRPC.
+fn check_recipient(node: &Node, cluster: Option<u64>, member: u64) -> Result<(), PeerError> {
+    let denied = |why: &str| Err(PeerError::Rejected(Rejection::PermissionDenied(why.to_owned())));
+    if let Some(cluster) = cluster {
+        node.check_recipient(cluster, member)?;
+        if cluster != node.identity().cluster {
+            return denied("another cluster");
+        }
     }
-    Ok(())
+    if member == node.identity().member { Ok(()) } else { denied("another member") }
 }
 
 /// Access check of a request, same as over gRPC; `None` if it is always allowed.
