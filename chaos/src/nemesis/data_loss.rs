@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Timeout for a first member to notice its loss.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// What it logs then.
-const REJECTED: &str = "Add the other members to --initial-cluster";
+const REJECTED: &str = "add the other members to --initial-cluster";
 /// What a first member logs if the others have contacted it too late.
 const CONTESTED: &str = "it has probably lost its data directory";
 /// A first member waits 1.5 election timeouts for the others to contact it, and then serves an empty cluster. That
