@@ -89,7 +89,10 @@ impl Simulation {
     /// Whether a file of this machine may be damaged: the other members must be a majority without it.
     fn begin_damage(&mut self, victim: Address, target: Target) -> bool {
         let sets = self.hosts[victim].node().map(|node| node.voter_sets()).unwrap_or_default();
-        let is_redundant = !sets.is_empty() && sets.iter().all(|voters| voters.len() >= MEMBERS);
+        // An initial member that has not founded the cluster yet has no ID, and so can't be a part of that majority.
+        let has_directory = |voter: &u64| self.hosts.iter().any(|host| host.disk.member() == Some(*voter));
+        let is_redundant = !sets.is_empty()
+            && sets.iter().all(|voters| voters.len() >= MEMBERS && voters.iter().all(has_directory));
         let is_being_repaired =
             self.active.data_loss.is_in_progress() || !self.pending.lock().jobs.is_empty();
         let other_is_fragile = self.active.fragile.is_some_and(|fragile| fragile != victim);
