@@ -172,7 +172,10 @@ history:
   before:
     # History knows times only to a second, and the Deployment may be younger than that.
     --at 0s: [retry pintle history deploy/web -n shop --at 0s]
-    pintle undelete: [kubectl delete namespace shop]
+    pintle undelete:
+    - pintle ctl snapshot save snapshot.db --endpoints unix://$PWD/.pintle/storage/etcd.sock
+    - "echo '{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets], providers: [identity: {}]}]}' > encryption.yaml"
+    - kubectl delete namespace shop
     pintle revert:
     - kubectl create rolebinding deploy -n shop --clusterrole edit --serviceaccount ci:deploy
     - retry kubectl scale deploy/web -n shop --replicas 0 --as system:serviceaccount:ci:deploy

@@ -1,26 +1,47 @@
-//! How the commands of history read a time without a date, in a time zone with daylight saving time.
+//! How the commands of history read a time without a date: by the clock of the server, in a time zone with daylight saving time.
 
-use super::{Archive, COMMAND_MAX};
-use pintle_testkit::pki::replace_file;
+use super::COMMAND_MAX;
 use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, pintle};
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
 use tokio::process::Command;
 
 /// The rules of Central Europe, in a form that needs no database of time zones.
 const ZONE: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
 
-/// Runs `pintle revert` without a cluster, with a clock that starts at `now`. `None` after `SKIPPED`.
-async fn revert_at(now: &str, since: &str, until: &str) -> Option<ProgramOutput> {
-    let directory = Directory::new();
-    let (archive, clock) = Archive::in_directory(&directory).with_fake_clock(&directory)?;
-    let offset = now.parse::<jiff::Timestamp>().unwrap().as_second() - jiff::Timestamp::now().as_second();
-    replace_file(&clock, &format!("{offset:+}\n"));
+/// The error about an empty page of history, which is only read if the period is valid.
+const ACCEPTED: &str = "the API server is of an earlier release";
 
+/// Runs `pintle revert -A` against a server whose clock shows `now`, and which responds to each request with an empty document.
+async fn revert_at(now: &str, flags: &[&str]) -> ProgramOutput {
+    let date = now.parse::<jiff::Timestamp>().unwrap().strftime("%a, %d %b %Y %H:%M:%S GMT");
+    let response =
+        format!("HTTP/1.1 200 OK\r\ndate: {date}\r\nconnection: close\r\ncontent-length: 2\r\n\r\n{{}}");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let serving = async {
+        loop {
+            let mut connection = BufReader::new(listener.accept().await.unwrap().0);
+            let mut line = String::new();
+            while connection.read_line(&mut line).await.unwrap() > "\r\n".len() {}
+            connection.write_all(response.as_bytes()).await.unwrap();
+        }
+    };
+
+    let kubeconfig = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "a",
+        "clusters": [{"name": "a", "cluster": {"server": format!("http://{}", listener.local_addr().unwrap())}}],
+        "contexts": [{"name": "a", "context": {"cluster": "a"}}],
+    });
+    let directory = Directory::new();
     let mut command = Command::new(pintle());
-    command.env_clear().envs(archive.variables).env("TZ", ZONE);
-    command.args(["revert", "-A", "--since", since, "--until", until]);
-    command.arg("--kubeconfig").arg(directory.path().join("no-cluster"));
-    Some(program::run(command, "", COMMAND_MAX).await)
+    command.env_clear().env("TZ", ZONE).args(["revert", "-A"]).args(flags);
+    command.arg(directory.write_flag("--kubeconfig", "kubeconfig", &kubeconfig.to_string()));
+    tokio::select! {
+        output = program::run(command, "", COMMAND_MAX) => output,
+        never = serving => never,
+    }
 }
 
 #[tokio::test]
@@ -38,7 +59,7 @@ async fn time_without_a_date_is_the_last_one_that_the_clock_showed() {
         ("2027-10-31T04:00+01:00", "02:30+02:00", "2027-10-31 02:30:00.000 +02:00"),
     ] {
         // The error for this period shows how the time was read.
-        let Some(output) = revert_at(now, time, "2020-01-01 00:00").await else { return };
+        let output = revert_at(now, &["--since", time, "--until", "2020-01-01 00:00"]).await;
         output.assert_failure(&format!("--since {expected}"));
     }
 }
@@ -46,9 +67,20 @@ async fn time_without_a_date_is_the_last_one_that_the_clock_showed() {
 #[tokio::test]
 async fn period_may_span_midnight_but_not_the_present() {
     let now = "2027-01-01T00:10+01:00";
-    let Some(past) = revert_at(now, "23:50", "00:05").await else { return };
-    past.assert_failure("no-cluster");
+    revert_at(now, &["--since", "23:50", "--until", "00:05"]).await.assert_failure(ACCEPTED);
 
-    let Some(unfinished) = revert_at(now, "23:50", "00:30").await else { return };
+    let unfinished = revert_at(now, &["--since", "23:50", "--until", "00:30"]).await;
     unfinished.assert_failure("--until 2026-12-31 00:30:00.000 +01:00 is before --since 2026-12-31 23:50");
+}
+
+#[tokio::test]
+async fn time_of_yesterday_is_applied_only_if_it_is_recent_or_has_its_date() {
+    for (now, since, expected) in [
+        ("2027-01-01T14:00+01:00", "14:05", "over 12 hours ago"),
+        ("2027-01-01T14:00+01:00", "yesterday 14:05", ACCEPTED),
+        ("2027-01-01T14:00+01:00", "00:05", ACCEPTED),
+        ("2027-01-01T00:10+01:00", "23:50", ACCEPTED),
+    ] {
+        revert_at(now, &["--since", since, "--apply"]).await.assert_failure(expected);
+    }
 }

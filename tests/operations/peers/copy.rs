@@ -22,7 +22,7 @@ use std::time::Duration;
 
 const WIDGETS: &str = "/apis/example.com/v1/widgets";
 const LIMIT_RANGES: &str = "/api/v1/namespaces/default/limitranges";
-const ENCRYPTION: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources: [{resources: [secrets], \
+pub(super) const ENCRYPTION: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources: [{resources: [secrets], \
     providers: [{aescbc: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]";
 /// The original writes these at any time, so a list of them is not that of the copied moment.
 const RESTLESS: [&str; 2] = ["apiserver-", "v1.metrics.example.com"];
@@ -259,7 +259,7 @@ async fn assert_lists(admin: &mut Connection, expected: &Lists) {
 }
 
 /// Saves `snapshot.db`, and returns the path of a gzipped copy.
-async fn save_snapshot(plane: &ControlPlane, files: &Directory) -> String {
+pub(super) async fn save_snapshot(plane: &ControlPlane, files: &Directory) -> String {
     let plain = files.path().join("snapshot.db");
     let mut etcdctl = etcdctl_command();
     etcdctl.args(plane.storage_client_flags()).args(["snapshot", "save"]).arg(&plain);

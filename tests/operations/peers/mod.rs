@@ -9,6 +9,7 @@ mod etcd;
 mod faults;
 mod kube_apiserver;
 mod runbook;
+mod undelete;
 
 use pintle_meta::Value;
 use pintle_tests::{Cluster, ControlPlaneServer};

@@ -1,6 +1,7 @@
 //! `pintle history`, `undelete` and `revert` with `pintle dev` as it comes: with its controllers and its archive.
 
 mod plans;
+mod states;
 
 use pintle_meta::{Object, Value};
 use pintle_tests::program::{self, ProgramOutput};
@@ -275,8 +276,13 @@ async fn changes_of_one_user_are_reverted(dev: &mut Dev) {
     );
     assert!(!plan.contains(PASSWORD), "{plan}");
 
+    let waiting = run_with_difference(dev, &format!("{line} --apply --delete-created")).await;
+    assert_has(&waiting, &["failed ConfigMap shop/new it waits for ConfigMap shop/settings"]);
+    dev.ok("GET", &format!("{}/new", maps[0]), "").await;
+
     for _ in 0..2 {
-        let reverted = run_with_difference(dev, &format!("{line} --apply --delete-created")).await;
+        let reverted =
+            run_with_difference(dev, &format!("{line} --apply --delete-created --keep-going")).await;
         assert_has(
             &reverted,
             &["differs ConfigMap shop/settings data.b stays, because somebody else has changed it since"],
@@ -315,7 +321,10 @@ async fn revert_destroys_nothing_that_is_older(dev: &mut Dev) {
     let reverted = run_with_difference(dev, &line).await;
     assert_has(
         &reverted,
-        &["lab/owner it is new, but data or older objects may go with it", "keeps its new ClusterIP"],
+        &[
+            "lab/owner it is not deleted, because ConfigMap lab/older would go with it",
+            "keeps its new ClusterIP",
+        ],
     );
 
     dev.ok("GET", &older, "").await;
@@ -447,7 +456,7 @@ async fn new_deployment_stays_if_it_has_adopted_an_older_replica_set() {
 
     let line =
         format!("revert --user ci --since revision={} --apply --delete-created", older.resource_version());
-    assert_has(&run_with_difference(dev, &line).await, &["data or older objects may go with it"]);
+    assert_has(&run_with_difference(dev, &line).await, &["ReplicaSet default/older would go with it"]);
     dev.ok("GET", &format!("{APPS}/deployments/new"), "").await;
 }
 

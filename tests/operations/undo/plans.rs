@@ -3,19 +3,19 @@
 use super::*;
 use std::os::unix::fs::PermissionsExt;
 
-async fn start_dev() -> Dev {
+pub(super) async fn start_dev() -> Dev {
     start(Arc::new(Directory::new()), &[]).await
 }
 
 /// History takes an impersonated controller for a person, so this server has a token for one.
-async fn start_dev_for_controller() -> Dev {
+pub(super) async fn start_dev_for_controller() -> Dev {
     let directory = Arc::new(Directory::new());
     let tokens = "manager,system:kube-controller-manager,1,system:masters\n";
     let flag = directory.write_flag("--token-auth-file", "controller.csv", tokens);
     start(directory, &["--", &flag]).await
 }
 
-async fn send_as_controller(dev: &Dev, method: &str, path: &str, body: &Json) {
+pub(super) async fn send_as_controller(dev: &Dev, method: &str, path: &str, body: &Json) {
     let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
     let headers = [("content-type", content_type), ("authorization", "Bearer manager")];
     let mut client = dev.server.connect(Identity::Anonymous, Protocol::H2).await;
@@ -23,11 +23,11 @@ async fn send_as_controller(dev: &Dev, method: &str, path: &str, body: &Json) {
     assert!(reply.status < 300, "{}", reply.text());
 }
 
-fn config_map(name: &str) -> Json {
+pub(super) fn config_map(name: &str) -> Json {
     json!({"metadata": {"name": name}, "data": {"a": "1"}})
 }
 
-fn revision_of(object: &Value) -> String {
+pub(super) fn revision_of(object: &Value) -> String {
     format!("revision={}", object.resource_version())
 }
 
@@ -152,7 +152,10 @@ async fn only_what_controllers_have_made_goes_with_a_new_object() {
 
     let plan = run(dev, &format!("revert --user ci --since {since} --delete-created")).await;
     assert_has(&plan, &["delete ConfigMap default/operator", "default/by-kubectl-create would go with it"]);
-    assert_has(&plan, &["keep ConfigMap default/dashboard"]);
+    assert_has(
+        &plan,
+        &["failed ConfigMap default/dashboard it is not deleted, because ConfigMap default/by-dashboard"],
+    );
 }
 
 #[tokio::test]
@@ -166,7 +169,7 @@ async fn release_that_helm_could_not_upgrade_is_no_success() {
     dev.ok("PATCH", &path, &record("uninstalled")).await;
 
     let undelete = format!("undelete namespace/default --at {deployed} --apply");
-    assert_has(&run_with_difference(dev, &undelete).await, &["Helm takes the release for uninstalled"]);
+    assert_has(&run_with_difference(dev, &undelete).await, &[r#"status: "deployed" -> "uninstalled""#]);
     let revert = format!("revert namespace/default --since {uninstalling} --apply");
     assert_has(&run_with_difference(dev, &revert).await, &["its status is uninstalling"]);
 }
@@ -281,7 +284,10 @@ async fn earlier_deletions_are_named_and_finished_work_is_not_repeated() {
     delete(dev, &format!("{pods}/once")).await;
     delete(dev, SHOP).await;
 
-    assert_has(&run(dev, "undelete ns/shop").await, &["are not brought back: Pod shop/once. --at revision="]);
+    assert_has(
+        &run(dev, "undelete ns/shop").await,
+        &["missing Pod shop/once deleted by", "before it with --at"],
+    );
     assert_has(
         &run(dev, &format!("undelete ns/shop --at {running}")).await,
         &["skip Pod shop/once it had finished"],

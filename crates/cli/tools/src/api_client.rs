@@ -42,6 +42,16 @@ pub(crate) struct KubeconfigArgs {
     server: Option<String>,
 }
 
+impl KubeconfigArgs {
+    /// The flags that were given, each with its value. kubectl has the same ones.
+    pub(crate) fn given(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let kubeconfig = self.kubeconfig.as_ref().map(|path| path.display().to_string());
+        [("--kubeconfig", kubeconfig), ("--context", self.context.clone()), ("--server", self.server.clone())]
+            .into_iter()
+            .filter_map(|(flag, value)| Some((flag, value?)))
+    }
+}
+
 /// Why a request has not succeeded. The texts come from the server.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ApiError {

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 pub(crate) struct ArchiveKeyArgs {
     /// File with the keys of the archive, one per line; the first encrypts new files
     #[arg(long, global = true, env = "PINTLE_ARCHIVE_KEY_FILE", value_name = "FILE")]
-    archive_key_file: Option<PathBuf>,
+    pub(crate) archive_key_file: Option<PathBuf>,
 }
 
 impl ArchiveKeyArgs {

@@ -75,7 +75,28 @@ impl Timestamp {
     /// # Errors
     /// [`TimeError`].
     pub fn parse(text: &str) -> Result<Timestamp, TimeError> {
-        parse_in(text.trim(), &Local, Timestamp::now())
+        Timestamp::parse_at(text, Timestamp::now())
+    }
+
+    /// Like [`parse`](Self::parse), by a clock that shows `now`.
+    ///
+    /// # Errors
+    /// [`TimeError`].
+    pub fn parse_at(text: &str, now: Timestamp) -> Result<Timestamp, TimeError> {
+        parse_in(text.trim(), &Local, now)
+    }
+
+    /// Whether a text is a time without a date, such as `23:50`.
+    pub fn is_time_of_day(text: &str) -> bool {
+        let on_any_day = on_any_day(text.trim());
+        parse_with_offset(&on_any_day).is_some() || parse_local(&on_any_day).is_some()
+    }
+
+    /// Whether both have the same date in the local zone.
+    pub fn is_on_same_day(self, other: Timestamp) -> bool {
+        let date =
+            |time: Timestamp| Local.timestamp_millis_opt(time.0).single().map(|time| time.date_naive());
+        date(self) == date(other)
     }
 
     /// The time that is `duration` earlier.
@@ -126,8 +147,7 @@ fn parse_in(text: &str, zone: &impl TimeZone, now: Timestamp) -> Result<Timestam
         return Err(TimeError::Syntax);
     }
 
-    // With any date before it, a time of day has one of the usual forms.
-    let on_any_day = normalized(&format!("2000-01-01 {text}"));
+    let on_any_day = on_any_day(text);
     if let Some(time) = parse_with_offset(&on_any_day) {
         return most_recent(time.time(), time.offset(), now).ok_or(TimeError::Syntax);
     }
@@ -145,6 +165,11 @@ fn parse_in(text: &str, zone: &impl TimeZone, now: Timestamp) -> Result<Timestam
         MappedLocalTime::Single(time) => Ok(Timestamp(time.timestamp_millis())),
         MappedLocalTime::Ambiguous(..) | MappedLocalTime::None => Err(TimeError::NotUnique),
     }
+}
+
+/// With any date before it, a time of day has one of the usual forms.
+fn on_any_day(text: &str) -> String {
+    normalized(&format!("2000-01-01 {text}"))
 }
 
 fn parse_with_offset(text: &str) -> Option<DateTime<FixedOffset>> {

@@ -1,19 +1,15 @@
 //! History for a command that reads an archive itself. The holder of the archive's key can read everything, so there
 //! is no authorization.
 
-use crate::objects::Objects;
 use crate::request::{Host, report};
 use crate::source::{Source, archive_failure};
+use crate::stored::Decoder;
 use crate::viewer::Action;
-use pintle_archive::{Archive, Damage, Reader};
-use pintle_catalog::feature_gates::default_gates;
-use pintle_catalog::{catalog, server_resource};
+use pintle_archive::{Archive, Damage, Reader, Span, Timestamp};
 use pintle_context::Query;
-use pintle_encryption::Encryption;
-use pintle_meta::{EffectiveVersion, KubernetesVersion, Status, Str, Value};
+use pintle_meta::{Status, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_storage::ClusterIndex;
-use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The history in an archive, as it was when it was last [refreshed](Self::refresh).
@@ -21,35 +17,17 @@ use std::sync::Arc;
 pub struct ArchivedHistory {
     archive: Archive,
     reader: Arc<Reader>,
-    storage_prefix: String,
-    encryption: Arc<Encryption>,
-    built_in: HashMap<Str, ResourceEndpoint>,
+    decoder: Decoder,
 }
 
 impl ArchivedHistory {
-    /// Reads the newest manifest. Built-in objects are decoded as a server of `version` would decode them.
+    /// Reads the newest manifest.
     ///
     /// # Errors
     /// If the archive can't be read.
-    pub async fn open(
-        archive: Archive,
-        storage_prefix: String,
-        encryption: Arc<Encryption>,
-        version: KubernetesVersion,
-    ) -> pintle_archive::Result<ArchivedHistory> {
-        let gates = default_gates(EffectiveVersion::of(version));
-        let mut built_in = HashMap::new();
-        for resource in catalog().resources() {
-            let resource = server_resource(resource, gates);
-            let Some(storage) = &resource.storage else { continue };
-
-            let prefix = storage.prefix.clone();
-            let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
-            built_in.entry(prefix).or_insert(ResourceEndpoint::new(Arc::new(resource), stored.unwrap_or(0)));
-        }
-
+    pub async fn open(archive: Archive, decoder: Decoder) -> pintle_archive::Result<ArchivedHistory> {
         let reader = Arc::new(archive.reader().await?);
-        Ok(ArchivedHistory { archive, reader, storage_prefix, encryption, built_in })
+        Ok(ArchivedHistory { archive, reader, decoder })
     }
 
     /// Reads the newest manifest again.
@@ -71,13 +49,17 @@ impl ArchivedHistory {
         self.reader.spans().last().map_or(0, |span| span.last.revision)
     }
 
+    /// The time up to which the archive has all changes.
+    pub fn end(&self) -> Timestamp {
+        self.reader.spans().last().map_or(Timestamp(0), Span::end)
+    }
+
     /// The document that `/debug/history` would return for this query.
     ///
     /// # Errors
     /// Those that an API server would return.
     pub async fn report(&self, query: &str) -> Result<Vec<u8>, Status> {
-        let objects = Objects::without_crds(&self.storage_prefix, &self.encryption, self.built_in.clone());
-        report(self, objects, &Query::parse(query)).await
+        report(self, self.decoder.objects(), &Query::parse(query)).await
     }
 }
 
@@ -88,7 +70,7 @@ impl Host for ArchivedHistory {
     }
 
     async fn open(&self, _: ClusterIndex) -> Result<Source<'_>, Status> {
-        Ok(Source::of_archive(&self.storage_prefix, Arc::clone(&self.reader)))
+        Ok(Source::of_archive(&self.decoder.storage_prefix, Arc::clone(&self.reader)))
     }
 
     async fn first_allowed(&self, _: Action<'_>, _: ClusterIndex) -> Result<Option<u64>, Status> {

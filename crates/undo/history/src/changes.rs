@@ -1,6 +1,7 @@
 //! The changes of one object, and those in a namespace or in the whole cluster.
 
 use crate::describe::{Detail, describe};
+use crate::namespaces::Namespaces;
 use crate::objects::{Location, NAMESPACES, not_stored};
 use crate::request::{HistoryRequest, PAGE_BYTES, Room};
 use crate::source::{Ambiguity, Source};
@@ -76,27 +77,48 @@ pub(crate) async fn of_object(request: &HistoryRequest<'_>) -> Result<ChangesRep
 
 /// The objects whose changes are listed. Leases and Events are never among them.
 struct Scope<'a> {
-    /// `None` for the whole cluster.
+    /// `None` for the whole cluster, and empty for only the cluster-scoped objects.
     namespace: Option<&'a str>,
+    /// Whether the cluster-scoped objects are listed with those of the namespace.
+    has_cluster_scoped: bool,
+    /// The last revision whose new objects are listed.
+    created_until: Option<u64>,
     /// Prefix of the only resource.
     resource: Option<String>,
 }
 
 impl<'a> Scope<'a> {
     fn read(request: &'a HistoryRequest<'_>) -> Result<Scope<'a>, Status> {
-        let namespace =
-            if request.query.flag("allNamespaces") { None } else { Some(request.segment("namespace")?) };
+        let has_cluster_scoped = request.query.flag("clusterScoped");
+        let namespace = match request.query.first("namespace") {
+            _ if request.query.flag("allNamespaces") => None,
+            None | Some("") if has_cluster_scoped => Some(""),
+            _ => Some(request.segment("namespace")?),
+        };
+        let created_until = request.number("createdUntilRevision")?.map(i64::unsigned_abs);
         let resource = match request.query.first("resource") {
             Some(_) => Some(request.objects.prefix_of(request.segment("resource")?)?.0),
             None => None,
         };
-        Ok(Scope { namespace, resource })
+        Ok(Scope { namespace, has_cluster_scoped, created_until, resource })
     }
 
     fn contains(&self, object: Location<'_>) -> bool {
+        let is_in_place = self.namespace.is_none_or(|namespace| namespace == object.namespace)
+            || (self.has_cluster_scoped && object.namespace.is_empty());
         !object.is_noise()
-            && self.namespace.is_none_or(|namespace| namespace == object.namespace)
+            && is_in_place
             && self.resource.as_ref().is_none_or(|prefix| prefix == object.prefix)
+    }
+
+    /// The namespace in which the user must be allowed to list an object. A Namespace counts as a part of itself.
+    fn namespace_of_right<'k>(&self, object: Location<'k>) -> &'k str {
+        let is_own = object.prefix == NAMESPACES && self.namespace == Some(object.name);
+        if is_own { object.name } else { object.namespace }
+    }
+
+    fn is_too_new(&self, version: &Record) -> bool {
+        self.created_until.is_some_and(|last| version.create_revision > last)
     }
 }
 
@@ -116,8 +138,14 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
     let period = source.coverage.period_after(after);
     let start = after.clamp(period.first.revision, period.last.revision);
 
+    let mut gaps = source.coverage.gaps(after, start);
+    if !gaps.is_empty() && is_before_creation(request, &source, start).await? {
+        gaps.clear();
+    }
+
     let mut report = ChangesReport {
-        notes: source.coverage.notes(after, start),
+        notes: gaps.iter().map(|gap| gap.text.clone()).collect(),
+        gaps: Some(gaps),
         reach: Some(source.reach()),
         ..ChangesReport::default()
     };
@@ -126,12 +154,15 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
         report.notes.extend(request.note_on_other_clusters(&prefixes, source.cluster));
     }
     if request.query.flag("objects")
+        && scope.namespace != Some("")
         && !request.viewer.may_list_secrets(scope.namespace, start, source.cluster).await?
     {
         report.notes.push(NO_SECRETS.to_owned());
     }
     report.is_incomplete = !report.notes.is_empty();
-    report.notes.extend(request.viewer.note_if_restricted().await?);
+    let restriction = request.viewer.note_if_restricted().await?;
+    report.is_restricted = restriction.is_some();
+    report.notes.extend(restriction);
     if ambiguity == Ambiguity::TakeEarliest
         && request.query.first("continue").is_none()
         && let Some(why) = source.doubt_about_times(start).await?
@@ -147,30 +178,78 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
     let mut page = Page::read(request, &source, &scope, start, period.last.revision).await?;
     let mut latest = page.earlier_versions(request, &source, start).await?;
     request.reserve(page.records.iter().chain(latest.values()))?;
+    report.revisions = Some([start, page.end]);
     if page.end < source.current() {
         report.next = Some(page.end.to_string());
     }
 
     let mut listed = Listed::new();
+    // For each change, a known revision at which its object existed.
+    let mut existed_at = Vec::new();
     for record in page.records {
         let earlier = latest.insert(record.key.clone(), record.clone());
         let location = request.objects.locate(&record.key).expect("only keys of objects are kept");
-        let namespace = scope.namespace.unwrap_or(location.namespace);
+        let namespace = scope.namespace_of_right(location);
         let first_visible =
             request.viewer.first_listed(location, namespace, source.cluster, &mut listed).await?;
         let Some(first_visible) = first_visible.filter(|first| record.revision >= *first) else { continue };
 
         let earlier = earlier.filter(|earlier| earlier.revision >= first_visible);
+        // A deletion does not say when its object was created. The version before it does.
+        let is_wanted = |earlier: &Record| !earlier.is_deletion() && !scope.is_too_new(earlier);
+        if scope.created_until.is_some() && record.is_deletion() && !earlier.as_ref().is_some_and(is_wanted) {
+            continue;
+        }
+
         let change =
             describe(request, &source, location, earlier.as_ref(), &record, Detail::OnlyUpdates).await;
-        report.changes.extend(change);
+        if let Some(change) = change {
+            report.changes.push(change);
+            existed_at.push(earlier.map_or(start, |earlier| earlier.create_revision.max(start)));
+        }
     }
+    add_namespaces(request, &source, &mut report.changes, &existed_at).await?;
     attribute(request, &source, &mut report).await?;
 
     if !request.query.flag("status") {
         report.changes.retain(|change| !is_derived_from_status(change));
     }
     Ok(report)
+}
+
+/// Whether the cluster did not exist yet at a revision, so that it had no change before. Storage may be much older, as
+/// for a tenant. An API server creates `kube-system` before it is ready, and nobody can delete that.
+async fn is_before_creation(
+    request: &HistoryRequest<'_>,
+    source: &Source<'_>,
+    revision: u64,
+) -> Result<bool, Status> {
+    if request.cluster_of(NAMESPACES) != source.cluster {
+        return Ok(false);
+    }
+    let key = format!("{}{NAMESPACES}/kube-system", request.objects.storage_prefix);
+    let system = source.value(key.as_bytes(), source.current()).await?;
+    Ok(system.is_some_and(|system| system.create_revision > revision))
+}
+
+/// Says for each earlier version in which namespace it was.
+async fn add_namespaces(
+    request: &HistoryRequest<'_>,
+    source: &Source<'_>,
+    changes: &mut [ObjectChange],
+    existed_at: &[u64],
+) -> Result<(), Status> {
+    let mut wanted: BTreeMap<u64, BTreeSet<String>> = BTreeMap::new();
+    for (change, revision) in changes.iter().zip(existed_at).filter(|(change, _)| change.before.is_some()) {
+        wanted.entry(*revision).or_default().insert(change.namespace.clone());
+    }
+
+    let namespaces = Namespaces::read(request, source, wanted).await?;
+    for (change, revision) in changes.iter_mut().zip(existed_at).filter(|(change, _)| change.before.is_some())
+    {
+        change.namespace_identity = namespaces.at(&change.namespace, *revision);
+    }
+    Ok(())
 }
 
 /// The controller manager changes these whenever the status of a Pod does.
@@ -259,7 +338,7 @@ impl Page {
             }
 
             // A name that is not UTF-8 is no object here, although its directory is wanted.
-            if request.objects.locate(&record.key).is_some() {
+            if request.objects.locate(&record.key).is_some() && !scope.is_too_new(&record) {
                 bytes += record.size();
                 room.grow_to(bytes)?;
                 page.records.push(record.detached());

@@ -3,6 +3,7 @@
 
 use pintle_archive::Timestamp;
 use pintle_meta::time::{Duration, human_duration};
+use pintle_reports::history::Gap;
 
 /// A revision, and a time at which it was the current one or had been.
 #[derive(Clone, Copy, Debug)]
@@ -74,9 +75,14 @@ impl Coverage {
         self.periods.windows(2).any(|pair| pair[0].last.time < time && time < pair[1].first.time)
     }
 
-    /// A sentence for each unknown time that ends after one revision, and at or before the other.
+    /// A sentence for each of the [gaps](Self::gaps).
     pub(crate) fn notes(&self, after: u64, until: u64) -> Vec<String> {
-        let mut notes = Vec::new();
+        self.gaps(after, until).into_iter().map(|gap| gap.text).collect()
+    }
+
+    /// Each unknown time that ends after one revision, and at or before the other.
+    pub(crate) fn gaps(&self, after: u64, until: u64) -> Vec<Gap> {
+        let mut gaps = Vec::new();
         let mut earlier: Option<Point> = None;
 
         for &Period { first, last } in &self.periods {
@@ -84,7 +90,7 @@ impl Coverage {
             let known = earlier.map_or(1, |end| end.revision);
             if after.max(known) < first.revision && first.revision <= until {
                 let start = describe(first);
-                notes.push(match earlier {
+                let text = match earlier {
                     Some(end) => {
                         format!(
                             "Changes from {} to {start} are unknown: they were not archived.",
@@ -92,11 +98,17 @@ impl Coverage {
                         )
                     }
                     None => format!("Changes before {start} are unknown. {}", self.reason),
+                };
+                gaps.push(Gap {
+                    text,
+                    after_revision: earlier.map_or(0, |end| end.revision),
+                    after_time: earlier.map_or(Timestamp(0), |end| end.time),
+                    ends_at: Some(first.revision),
                 });
             }
             earlier = Some(last);
         }
-        notes
+        gaps
     }
 }
 

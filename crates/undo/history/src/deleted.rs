@@ -3,6 +3,7 @@
 
 use crate::changes::VERSIONS_MAX;
 use crate::describe::EXACT_WITHIN;
+use crate::namespaces::Namespaces;
 use crate::objects::{Location, NAMESPACES, not_stored};
 use crate::request::{HistoryRequest, PAGE_BYTES, Room};
 use crate::source::{Ambiguity, Source};
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use pintle_archive::{Record, Selection};
 use pintle_catalog::storage_keys::placement_keys::prefix_of_crd;
 use pintle_meta::{Object, Status, Value};
-use pintle_reports::history::{DeletedObject, DeletedReport, When};
+use pintle_reports::history::{BEING_REPLACED, DeletedObject, DeletedReport, Gap, When};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
@@ -61,7 +62,8 @@ pub(crate) async fn report(request: &HistoryRequest<'_>) -> Result<DeletedReport
     let first_visible = request.viewer.first_revision(root, cluster).await?;
     let source = request.host.open(cluster).await?;
 
-    let mut report = DeletedReport { reach: Some(source.reach()), ..DeletedReport::default() };
+    let mut report =
+        DeletedReport { reach: Some(source.reach()), gaps: Some(Vec::new()), ..DeletedReport::default() };
     let mut start = "";
     if let Some(token) = request.query.first("continue") {
         let parsed =
@@ -76,7 +78,26 @@ pub(crate) async fn report(request: &HistoryRequest<'_>) -> Result<DeletedReport
     }
 
     add_contents(request, &source, key.as_bytes(), start, &mut report).await?;
+
+    let names = report.objects.iter().map(|object| object.namespace.clone()).collect();
+    let namespaces = Namespaces::read(request, &source, BTreeMap::from([(report.revision, names)])).await?;
+    for object in &mut report.objects {
+        object.namespace_identity = namespaces.at(&object.namespace, report.revision);
+    }
     Ok(report)
+}
+
+fn add_gap(report: &mut DeletedReport, gap: Gap) {
+    report.is_incomplete = true;
+    report.notes.push(gap.text.clone());
+    report.gaps.get_or_insert_default().push(gap);
+}
+
+/// `note` names objects of which nothing shows whether the named one owned them.
+fn add_unknown_dependents(report: &mut DeletedReport, note: String) {
+    report.is_incomplete = true;
+    report.may_lack_dependents = true;
+    report.notes.push(note);
 }
 
 /// A known revision, and the version of the named object at it.
@@ -141,11 +162,11 @@ async fn at_moment(
         && earliest < time
         && latest.since(earliest) > EXACT_WITHIN
     {
-        report.is_incomplete = true;
-        report.notes.push(format!(
+        let text = format!(
             "Changes from before {time} may be missing, because the times of those after revision {revision} are unknown. \
              Choose a revision with `pintle history`, and pass it as --at revision=N."
-        ));
+        );
+        add_gap(report, Gap { text, after_revision: revision, after_time: earliest, ends_at: None });
     }
     Ok(source.value(key, revision).await?.map(|record| (revision, record)))
 }
@@ -184,9 +205,9 @@ async fn choose_version(
         if !is_terminating(request, root, &record).await {
             // The last deletion may be another one, in a later gap.
             let until = if request.when("at")?.is_some() { deleting } else { u64::MAX };
-            let gaps = source.coverage.notes(revision, until);
-            report.is_incomplete |= !gaps.is_empty();
-            report.notes.extend(gaps);
+            for gap in source.coverage.gaps(revision, until) {
+                add_gap(report, gap);
+            }
             return Ok(Some((revision, record)));
         }
         deleting = record.revision;
@@ -194,24 +215,46 @@ async fn choose_version(
     Ok(None)
 }
 
-/// A revision of the last deletion, which may still be running.
+/// A revision of the last deletion, which may still be running. One by which an undo has replaced the object does not count.
 async fn last_deletion(
     request: &HistoryRequest<'_>,
     source: &Source<'_>,
     root: Location<'_>,
     key: &[u8],
 ) -> Result<Option<u64>, Status> {
+    let is_replaced = async |version: &Record| {
+        let object = request.objects.decode(root, version).await;
+        object.is_ok_and(|object| !object["metadata"]["annotations"][BEING_REPLACED].is_null())
+    };
+
     let live = source.value(key, source.current()).await?;
     if let Some(live) = &live
         && is_terminating(request, root, live).await
+        && !is_replaced(live).await
     {
         return Ok(Some(live.revision));
     }
 
-    // Only the versions since the deletion are read, so that the search ends there.
+    // At first only the versions since the deletion are read, so that the search ends there.
     let since_deletion = live.map_or(0, |live| usize::try_from(live.version).unwrap_or(VERSIONS_MAX));
-    let versions = source.versions(key, since_deletion.min(VERSIONS_MAX) + 1).await?;
-    Ok(versions.iter().find(|version| version.is_deletion()).map(|deletion| deletion.revision))
+    for limit in [since_deletion.min(VERSIONS_MAX) + 1, VERSIONS_MAX] {
+        let mut deletions = source.versions(key, limit).await?;
+        deletions.retain(Record::is_deletion);
+        if deletions.is_empty() {
+            break;
+        }
+
+        for deletion in deletions {
+            let Some(before) = source.coverage.last_known(deletion.revision - 1) else {
+                return Ok(Some(deletion.revision));
+            };
+            match source.value(key, before).await? {
+                Some(deleted) if is_replaced(&deleted).await => {}
+                _ => return Ok(Some(deletion.revision)),
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// If the record can't be decoded, [`add_root`] reports that.
@@ -229,14 +272,6 @@ async fn add_contents(
 ) -> Result<(), Status> {
     let root = request.objects.locate(root_key).ok_or_else(not_stored)?;
     let contents = Contents::of(root);
-    // A client that looks for these dependents among the later changes says so.
-    if matches!(contents, Contents::OfResource(_) | Contents::Unknown)
-        && !request.query.flag("findsDependents")
-    {
-        let note = "Objects of other resources that were deleted with it as dependents are not included.";
-        report.notes.push(note.to_owned());
-    }
-
     let (namespace, mut resources) = match &contents {
         Contents::OfNamespace(name) | Contents::Owned(name) => (*name, request.objects.prefixes(true)),
         Contents::OfResource(prefix) => ("", vec![prefix.clone()]),
@@ -246,13 +281,15 @@ async fn add_contents(
         report.is_incomplete = true;
         report.notes.push(note);
     }
-    report.notes.extend(request.viewer.note_if_restricted().await?);
+    let restriction = request.viewer.note_if_restricted().await?;
+    report.is_restricted = restriction.is_some();
+    report.notes.extend(restriction);
 
     // An operator that does not find its Secret makes a new one.
     let may_have_secrets = start.is_empty() && (root.is_custom() || !matches!(contents, Contents::Owned(_)));
     let within = Some(namespace).filter(|namespace| !namespace.is_empty());
     if may_have_secrets && !request.viewer.may_list_secrets(within, report.revision, source.cluster).await? {
-        report.unreadable.push(NO_SECRETS.to_owned());
+        add_unknown_dependents(report, NO_SECRETS.to_owned());
     }
 
     let storage_prefix = request.objects.storage_prefix;
@@ -300,6 +337,9 @@ async fn add_contents(
                 Ok(object)
                     if matches!(contents, Contents::Owned(_)) && !may_depend(root, location, &object) => {}
                 Ok(object) => report.objects.push(deleted_object(request, location, object).await),
+                Err(error) if matches!(contents, Contents::Owned(_)) => {
+                    add_unknown_dependents(report, format!("{} can't be read: {error}.", location.title()));
+                }
                 Err(error) => report.unreadable.push(format!("{}: {error}", location.title())),
             },
             Some(_) => {}
@@ -361,7 +401,13 @@ async fn deleted_object(
     object: Value,
 ) -> DeletedObject {
     let json = request.whole(location, object).await;
-    DeletedObject { plural: location.plural.to_owned(), is_custom: location.is_custom(), json }
+    DeletedObject {
+        plural: location.plural.to_owned(),
+        is_custom: location.is_custom(),
+        json,
+        namespace: location.namespace.to_owned(),
+        namespace_identity: None,
+    }
 }
 
 #[cfg(test)]

@@ -7,7 +7,8 @@
 //! source    records from the archive and from storage      coverage   what they lack
 //! objects   keys and values as objects                     viewer     what a user may see
 //! authors   the user of each write                         marks      times of recent revisions
-//! archived  the Host of a command, which has only an archive
+//! archived  the Host of a command, which has only an archive      stored     objects for such a command
+//! namespaces   the namespace that had a name at a revision
 //! ```
 //!
 //! The crate never changes an object, and knows nothing of HTTP besides the query.
@@ -20,15 +21,18 @@ mod deleted;
 mod describe;
 pub mod diff;
 mod marks;
+mod namespaces;
 mod objects;
 mod request;
 mod source;
+mod stored;
 mod viewer;
 
 pub use archived::ArchivedHistory;
 pub use authors::AuthorLog;
 pub use marks::Marks;
-pub use objects::Objects;
+pub use objects::{Objects, Unreadable};
 pub use request::{Host, report};
 pub use source::{NoArchive, Recent, Source, is_archive_failure, storage_failure};
+pub use stored::{Decoder, ObjectKey};
 pub use viewer::Action;

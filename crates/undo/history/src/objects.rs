@@ -42,9 +42,11 @@ pub(crate) struct Location<'a> {
 
 /// Why a value is no object. The error of decoding is left out, because it may quote a Secret.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unreadable {
+pub enum Unreadable {
+    /// Its key is missing or wrong.
     #[error(transparent)]
     Decrypt(#[from] DecryptError),
+    /// It is damaged, or in an unknown format.
     #[error("the stored value can't be decoded")]
     Decode,
 }

@@ -9,6 +9,8 @@
 //! Times are milliseconds since 1970; `sinceRevision` and `atRevision` take their place.
 //! `continue` asks for the next page. `status=true` adds changes of the status, and `secrets=true` the values of
 //! Secrets. `user=` keeps only the changes of one user, and `objects=true` returns whole objects in place of diffs.
+//! In a list, `clusterScoped=true` adds the objects without a namespace, or selects only those if no namespace is named.
+//! `createdUntilRevision=` leaves out the objects that were created later.
 
 use crate::objects::{Location, Objects};
 use crate::source::Source;

@@ -4,6 +4,10 @@ use pintle_archive::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// Annotation with which an undo marks an object just before it deletes it, to create the former one in its place. That deletion is
+/// a part of the undo, so a second run must not take it for the one to undo.
+pub const BEING_REPLACED: &str = "pintle.dev/being-replaced";
+
 /// A moment in history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
@@ -29,14 +33,44 @@ impl fmt::Display for When {
 pub struct ChangesReport {
     /// Oldest first.
     pub changes: Vec<ObjectChange>,
+    /// A page of a list has all changes after the first of these revisions, up to the second.
+    pub revisions: Option<[u64; 2]>,
     /// What the report may lack, as sentences.
     pub notes: Vec<String>,
     /// Whether a note names a time or a resource that history lacks.
     pub is_incomplete: bool,
+    /// The times among those notes. A server before 0.5 does not report them.
+    pub gaps: Option<Vec<Gap>>,
+    /// Whether the user may not list every resource, so that objects may be left out.
+    pub is_restricted: bool,
     /// How far back history reaches, as a sentence.
     pub reach: Option<String>,
     /// `continue` for the next page.
     pub next: Option<String>,
+}
+
+/// A time of which history lacks the changes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Gap {
+    /// What is unknown, and why, as sentences.
+    pub text: String,
+    /// The last known revision before it; 0 if it is at the start of history.
+    pub after_revision: u64,
+    /// The time up to which that revision is known to be the last one.
+    pub after_time: Timestamp,
+    /// The revision with which history begins again, if it does.
+    pub ends_at: Option<u64>,
+}
+
+/// The namespace in which an object was. A later namespace of the same name may belong to somebody else.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NamespaceIdentity {
+    /// UID of the Namespace.
+    pub uid: String,
+    /// Whether that Namespace still existed when the report was made. It is for users who may not get Namespaces.
+    pub is_current: bool,
 }
 
 /// One write of an object.
@@ -77,6 +111,9 @@ pub struct ObjectChange {
     /// The same for the object after it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
+    /// The namespace of `before`, if that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub namespace_identity: Option<NamespaceIdentity>,
 }
 
 impl ObjectChange {
@@ -152,12 +189,18 @@ pub struct DeletedReport {
     /// The first page begins with the named object. Then follow those in a Namespace, or those of a CRD; for any
     /// other object, those in its namespace that have an owner, and Endpoints.
     pub objects: Vec<DeletedObject>,
-    /// Objects that can't be read, each with the reason.
+    /// Objects of the Namespace or of the CRD that can't be read, each with the reason.
     pub unreadable: Vec<String>,
+    /// Whether objects that may be dependents, such as Secrets, are hidden or can't be read. A note names them.
+    pub may_lack_dependents: bool,
     /// What the report may lack, as sentences.
     pub notes: Vec<String>,
     /// Whether a note names a time or a resource that history lacks.
     pub is_incomplete: bool,
+    /// The times among those notes. A server before 0.5 does not report them.
+    pub gaps: Option<Vec<Gap>>,
+    /// Whether the user may not list every resource, so that objects may be left out.
+    pub is_restricted: bool,
     /// How far back history reaches, as a sentence.
     pub reach: Option<String>,
     /// `continue` for the next page.
@@ -175,4 +218,9 @@ pub struct DeletedObject {
     /// The object. A custom one has the version in which it was stored, unless the server has converted it because
     /// that version is no longer served.
     pub json: String,
+    /// Empty for a cluster-scoped object.
+    #[serde(default)]
+    pub namespace: String,
+    /// Which namespace of that name it was in, if that is known.
+    pub namespace_identity: Option<NamespaceIdentity>,
 }

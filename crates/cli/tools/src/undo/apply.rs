@@ -2,16 +2,17 @@
 //! served, and a webhook may be starting. An object waits as long as something that it may need is missing.
 
 use super::edits;
-use super::helm::Record;
-use super::plan::check_tenant;
 use super::rules::{self, Hold, Phase};
 use super::step::{Action, Former, Progress, Step};
-use super::{CREATE_MANAGER, REQUESTS_AT_ONCE, StepError, Target, UPDATE_MANAGER, finish, volumes};
+use super::{
+    CREATE_MANAGER, REQUESTS_AT_ONCE, StepError, Target, UPDATE_MANAGER, finish, namespaces, verify, volumes,
+};
 use crate::history_client::collection_path;
 use futures_util::{StreamExt, stream};
 use http::{Method, StatusCode};
 use pintle_command::terminal::progress_bar;
 use pintle_meta::{Map, Object, ObjectMut, Value};
+use pintle_reports::history::BEING_REPLACED;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -33,8 +34,6 @@ struct Missing {
     data: HashMap<String, String>,
     /// For the former UID of an owner, the title of one of its dependents.
     dependents: HashMap<String, String>,
-    /// For a namespace, the title of an object that is not set back, and so may still use a new one.
-    not_set_back: HashMap<String, String>,
     is_anything: bool,
 }
 
@@ -45,11 +44,6 @@ impl Missing {
         if step.former.is("Namespace") && step.is_restored() {
             self.namespaces.push(object.name().to_owned());
         }
-        if matches!(step.action, Action::Update(_)) || step.displaced.is_some() {
-            for namespace in [object.namespace(), ""] {
-                self.not_set_back.entry(namespace.to_owned()).or_insert_with(|| step.former.title());
-            }
-        }
         if step.phase < Phase::Custom {
             self.data.entry(object.namespace().to_owned()).or_insert_with(|| step.former.title());
         }
@@ -59,18 +53,11 @@ impl Missing {
     }
 
     /// Why a step must wait.
-    fn obstacle(&self, step: &Step, keeps_going: bool, has_unreadable: bool) -> Option<String> {
+    fn obstacle(&self, step: &Step, keeps_going: bool, lacks_objects: bool) -> Option<String> {
         let namespace = step.former.object.namespace();
         // Until the namespace is back, its name may be somebody else's.
         if self.namespaces.iter().any(|name| name == namespace) {
             return Some("its namespace was not created".to_owned());
-        }
-        // Nothing uses a record of Helm, and it must go if the one before it is deployed again.
-        if matches!(step.action, Action::Delete) && !keeps_going && Record::of(&step.former).is_none() {
-            let user = self.not_set_back.get(namespace)?;
-            return Some(format!(
-                "it waits for {user}, which may still use it; --keep-going deletes it anyway"
-            ));
         }
         // A StatefulSet that gets its replicas back would create empty claims.
         let may_create =
@@ -84,13 +71,13 @@ impl Missing {
             self.dependents.get(step.uid()).or_else(|| self.data.get(namespace).filter(|_| is_active));
         let needed = needed
             .map(String::as_str)
-            .or((is_active && has_unreadable).then_some("an object that can't be read"))?;
+            .or((is_active && lacks_objects).then_some("an object that is hidden or can't be read"))?;
         Some(format!("it waits for {needed}, which it may need; --keep-going creates it anyway"))
     }
 }
 
 /// Afterwards no step with something to write is only planned.
-pub(super) async fn all(target: Target<'_>, steps: &mut [Step], has_unreadable: bool) {
+pub(super) async fn all(target: Target<'_>, steps: &mut [Step], lacks_objects: bool) {
     let refused: HashSet<String> =
         steps.iter().filter(|step| step.has_failed()).map(|step| step.uid().to_owned()).collect();
     let is_open = |step: &Step| {
@@ -124,8 +111,7 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step], has_unreadable: 
             for step in group.iter_mut().filter(|step| is_open(step)) {
                 if step.has_failed() && refused.contains(step.uid()) {
                     missing.add(step);
-                } else if let Some(obstacle) = missing.obstacle(step, target.args.keep_going, has_unreadable)
-                {
+                } else if let Some(obstacle) = missing.obstacle(step, target.args.keep_going, lacks_objects) {
                     step.fail(obstacle);
                     missing.add(step);
                 } else {
@@ -161,15 +147,23 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step], has_unreadable: 
 }
 
 async fn carry_out(target: Target<'_>, step: &mut Step, owners: &finish::Owners) -> Result<(), StepError> {
+    // A deletion and a retained volume name their objects by UID.
+    if !matches!(step.action, Action::Delete | Action::Retain) {
+        namespaces::check(target, &step.former).await?;
+    }
+
     if let Some(displaced) = &step.displaced {
         let path = step.former.path()?;
-        delete(target, &path, displaced).await?;
+        delete_for_replacement(target, &path, displaced).await?;
         wait_until_gone(target, &path, displaced).await?;
     }
 
     match step.action {
         Action::Retain => return volumes::protect(target, step).await,
-        Action::Update(_) => return update(target, step).await,
+        Action::Update(_) => {
+            update(target, step).await?;
+            return volumes::rebind(target, step).await;
+        }
         Action::Delete => {
             let path = step.former.path()?;
             let object = step.live.as_ref().unwrap_or(&step.former.object);
@@ -232,7 +226,7 @@ async fn create(target: Target<'_>, step: &mut Step, owners: &finish::Owners) ->
         let may_exist =
             error.has_code(StatusCode::CONFLICT) || error.has_code(StatusCode::UNPROCESSABLE_ENTITY);
         if may_exist && let Some(live) = target.get(&step.former.path()?).await? {
-            check_tenant(target, step, &live)?;
+            namespaces::check(target, &step.former).await?;
             let has_same_owner =
                 !object.owner_references().is_empty() && live.owner_references() == object.owner_references();
             if step.former.is("ReplicaSet") && has_same_owner {
@@ -246,6 +240,7 @@ async fn create(target: Target<'_>, step: &mut Step, owners: &finish::Owners) ->
             }
             if !rules::is_plain_default_account(&live) {
                 step.action = Action::Compare;
+                step.mismatch = verify::difference_of_existing(target, &step.former, &live);
             }
             step.live = Some(live);
             return Ok(());
@@ -327,9 +322,11 @@ async fn update(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
         .await?
         .ok_or_else(|| StepError::Refused("somebody has deleted it meanwhile".to_owned()))?;
 
-    let object = edits::undo(undone_edits, &live).object;
-    step.live =
-        Some(target.send(Method::PUT, &format!("{path}?fieldManager={UPDATE_MANAGER}"), &object).await?);
+    let undone = edits::undo(undone_edits, &live, target.args.choices.conflicts());
+    step.mismatch = undone.conflict();
+    step.live = Some(
+        target.send(Method::PUT, &format!("{path}?fieldManager={UPDATE_MANAGER}"), &undone.object).await?,
+    );
     Ok(())
 }
 
@@ -348,12 +345,47 @@ async fn wait_until_gone(target: Target<'_>, path: &str, deleted: &Value) -> Res
 
 /// Deletes an object, unless it is no longer as the plan has seen it.
 async fn delete(target: Target<'_>, path: &str, planned: &Value) -> Result<(), StepError> {
+    match as_planned(target, path, planned).await? {
+        Some(live) => delete_version(target, path, &live).await,
+        None => Ok(()),
+    }
+}
+
+/// [`delete`], after a mark by which the next run knows this deletion, also if this one is interrupted.
+async fn delete_for_replacement(target: Target<'_>, path: &str, planned: &Value) -> Result<(), StepError> {
+    let Some(live) = as_planned(target, path, planned).await? else { return Ok(()) };
+    let patch = |precondition: (&str, &str), mark: Value| {
+        let annotations = Value::from([(BEING_REPLACED, mark)]);
+        Value::from([(
+            "metadata",
+            Value::from([(precondition.0, precondition.1.into()), ("annotations", annotations)]),
+        )])
+    };
+
+    let marked =
+        target.patch(path, &patch(("resourceVersion", live.resource_version()), "true".into())).await?;
+    let Err(error) = delete_version(target, path, &marked).await else { return Ok(()) };
+    // A later deletion by somebody else must not have the mark.
+    match target.patch(path, &patch(("uid", live.uid()), Value::Null)).await {
+        Ok(_) => Err(error),
+        Err(other) => Err(StepError::Refused(format!(
+            "{error}; its annotation {BEING_REPLACED} may have stayed: {other}"
+        ))),
+    }
+}
+
+/// The live object; `None` if it is deleted already.
+async fn as_planned(target: Target<'_>, path: &str, planned: &Value) -> Result<Option<Value>, StepError> {
     let is_to_delete = |live: &Value| live.uid() == planned.uid() && !rules::is_terminating(live);
-    let Some(live) = target.get(path).await?.filter(is_to_delete) else { return Ok(()) };
-    if edits::content(planned) != edits::content(&live) {
+    let live = target.get(path).await?.filter(is_to_delete);
+    let content = |object: &Value| rules::without_controller_annotations(edits::content(object));
+    if live.as_ref().is_some_and(|live| content(planned) != content(live)) {
         return Err(StepError::Refused("somebody has changed it meanwhile".to_owned()));
     }
+    Ok(live)
+}
 
+async fn delete_version(target: Target<'_>, path: &str, live: &Value) -> Result<(), StepError> {
     let preconditions =
         Value::from([("uid", live.uid().into()), ("resourceVersion", live.resource_version().into())]);
     let options = Value::from([("preconditions", preconditions), ("propagationPolicy", "Background".into())]);

@@ -50,8 +50,16 @@ pub(super) fn content(object: &Value) -> Value {
     object
 }
 
+/// What becomes of a field of an undone edit that somebody else has changed since.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Conflicts {
+    Keep,
+    Overwrite,
+}
+
 /// An object after edits were undone.
 pub(super) struct Undone {
+    conflicts: Conflicts,
     pub(super) object: Value,
     /// Fields that somebody else has changed since, and whether they have their former value anyway.
     foreign: BTreeMap<String, bool>,
@@ -62,8 +70,12 @@ impl Undone {
     pub(super) fn conflict(&self) -> Option<String> {
         let paths: Vec<String> =
             self.foreign.iter().filter(|(_, is_back)| !**is_back).map(|(path, _)| path.clone()).collect();
-        (!paths.is_empty())
-            .then(|| format!("{} stays, because somebody else has changed it since", listed(paths)))
+        (!paths.is_empty()).then(|| {
+            format!(
+                "{} stays, because somebody else has changed it since; --overwrite sets it back",
+                listed(paths)
+            )
+        })
     }
 
     /// The value of a field after one edit is undone. `None` stands for an absent field.
@@ -94,6 +106,10 @@ impl Undone {
             return Some(members.into_value());
         }
 
+        if self.conflicts == Conflicts::Overwrite {
+            return before.cloned();
+        }
+
         // The earliest edit of the field comes last, and knows the value that it should have.
         self.foreign.insert(path.to_owned(), is_equal(current, before));
         current.cloned()
@@ -101,9 +117,9 @@ impl Undone {
 }
 
 /// Undoes edits, which are oldest first, in an object as it is now.
-pub(super) fn undo(edits: &[Edit], current: &Value) -> Undone {
-    let mut undone = Undone { object: current.clone(), foreign: BTreeMap::new() };
-    for edit in edits.iter().rev() {
+pub(super) fn undo(edits: &[Edit], current: &Value, conflicts: Conflicts) -> Undone {
+    let mut undone = Undone { conflicts, object: current.clone(), foreign: BTreeMap::new() };
+    for edit in edits.iter().rev().filter(|edit| !edit.is_kept || conflicts == Conflicts::Keep) {
         if edit.is_kept {
             for path in changed_paths(&edit.before, &edit.after) {
                 // It becomes a conflict only if an earlier edit has changed this field.
@@ -291,7 +307,7 @@ mod tests {
     fn undone(edits: &[[&str; 2]], current: &str) -> (Value, Option<String>) {
         let edits: Vec<Edit> =
             edits.iter().map(|[before, after]| Edit::new(&object(before), &object(after))).collect();
-        let undone = undo(&edits, &object(current));
+        let undone = undo(&edits, &object(current), Conflicts::Keep);
         (undone.object.clone(), undone.conflict())
     }
 
@@ -308,6 +324,15 @@ mod tests {
             "{'replicas':2,'containers':[{'name':'a','image':'1','tty':true},{'name':'b'},{'name':'c'}]}";
         assert_eq!(result, object(expected));
         assert!(conflict.unwrap().starts_with("replicas stays, because somebody else"));
+    }
+
+    #[test]
+    fn overwriting_sets_back_the_fields_of_the_edit_and_no_others() {
+        let edit = Edit::new(&object("{'a':1,'b':1}"), &object("{'a':2,'b':1}"));
+        let later = Edit::new(&object("{'a':2,'b':1}"), &object("{'a':3,'b':3}")).kept();
+
+        let undone = undo(&[edit, later], &object("{'a':3,'b':3}"), Conflicts::Overwrite);
+        assert_eq!((undone.conflict(), undone.object), (None, object("{'a':1,'b':3}")));
     }
 
     #[test]
@@ -349,7 +374,7 @@ mod tests {
                     value = next;
                 }
                 assert_eq!(
-                    undo(&edits, &version(value)).object,
+                    undo(&edits, &version(value), Conflicts::Keep).object,
                     version(expected),
                     "{history:04b} {choice:04b}"
                 );

@@ -117,7 +117,7 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step]) {
     for_each_step("finishing", steps, async |step| {
         let was_written =
             step.progress == Progress::Done && !matches!(step.action, Action::Delete | Action::Retain);
-        if !was_written && !matches!(step.action, Action::Untouched) {
+        if !was_written && !step.is_left_as_it_is() {
             return;
         }
 

@@ -1,23 +1,30 @@
 //! `pintle undelete` and `pintle revert`. Both act with ordinary requests of the caller, so authorization, admission,
 //! quotas and audit apply.
 //!
-//! **Every object is accounted for.** At the end it is equal to what it was, or a controller has been seen to create
-//! it again, or the output says how it differs and the command fails. That is checked by reading the objects back.
+//! **Stored states are the goal, and the check.** The goal of an object is its stored version from just before the first
+//! selected change to it, or to what it went with. At the end, the object is read back and compared with that version. It is equal,
+//! or a controller has been seen to create it again, or the output says how it differs and the command fails.
 //!
 //! ```text
-//! undelete | revert   what was removed or edited, from history        removals   what went with a deleted object
-//!   > plan            what exists, what is skipped, and the order     rules      what is special about kinds
-//!   > apply, finish   creates and updates; then owners and managers   edits      the undoing of single fields
-//!   > verify          reads everything back                           volumes    claims and their volumes
-//!   > report          the table, and the exit status                  helm       releases and their records
+//! undelete | revert   the stored versions, from history or a snapshot   removals    what went with a deleted object
+//!   > plan            what exists, what is skipped, and the order       rules       what is special about kinds
+//!   > refusals        why nothing is written                            edits       the undoing of single fields
+//!   > apply, finish   creates and updates; then owners and managers     namespaces  the identity of a namespace
+//!   > deletions       last, where all else was carried out              volumes     claims and their volumes
+//!   > verify          reads everything back                             helm        releases and their records
+//!   > report          the table, and the exit status                    missing, workloads   what else it names
 //! ```
 
 mod apply;
+mod deletions;
 mod edits;
 mod finish;
 mod helm;
 mod managers;
+mod missing;
+mod namespaces;
 mod plan;
+mod refusals;
 mod removals;
 mod report;
 pub mod revert;
@@ -26,23 +33,27 @@ mod step;
 pub mod undelete;
 mod verify;
 mod volumes;
+mod workloads;
 
 use crate::api_client::{ApiClient, ApiError, InvalidSegment};
 use crate::discovery::Discovery;
-use crate::history_client::{HistoryClient, Needs, Notes, SourceArgs, get};
+use crate::history_client::{Advice, HistoryClient, Needs, Notes, SourceArgs, get};
 use crate::manifests::request_body;
 use clap::{Args, ValueEnum};
+use edits::Conflicts;
 use futures_util::{StreamExt, stream};
 use http::header::CONTENT_TYPE;
 use http::{Method, Request, StatusCode};
+use missing::{Missing, Removed};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::progress_bar;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use plan::{PlanFile, Preconditions};
+use plan::{Dependents, Plan, PlanFile};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use step::Step;
+use step::{Action, Step};
 
 /// Field manager of creates. An object that still has it was not finished, so the next run completes it.
 const CREATE_MANAGER: &str = "pintle-undelete";
@@ -68,11 +79,12 @@ struct UndoArgs {
     save_plan: Option<PathBuf>,
     /// Use a saved plan
     #[arg(long, value_name = "FILE")]
-    #[arg(conflicts_with_all = ["object", "namespace", "rebind_volumes", "status", "no_status"])]
+    #[arg(conflicts_with_all = ["object", "namespace", "overwrite", "rebind_volumes", "status", "no_status"])]
     plan: Option<PathBuf>,
     #[command(flatten)]
     choices: Choices,
-    /// Create workloads and custom objects, and delete new objects, even if other rows have failed
+    /// Go on even if objects can't be read, or if other rows have failed: create workloads and custom objects, and delete new
+    /// objects
     #[arg(long, hide_short_help = true)]
     keep_going: bool,
     /// Print the result in this format, in place of a table
@@ -86,8 +98,12 @@ struct Choices {
     /// Leave out a row, named as the plan prints it: 'Secret shop/db'; may be repeated
     #[arg(long, value_name = "ROW")]
     skip: Vec<String>,
-    /// Put the objects of a deleted namespace, including its Secrets, into a new one that has its name
-    #[arg(long, hide_short_help = true)]
+    /// Set back the objects and fields that differ because somebody has created or changed them since
+    #[arg(long)]
+    #[serde(default)]
+    overwrite: bool,
+    /// Put the objects of a namespace, including its Secrets, into another one that has its name now
+    #[arg(long)]
     into_recreated_namespace: bool,
     /// Bind retained PersistentVolumes to the new claims
     #[arg(long)]
@@ -98,6 +114,12 @@ struct Choices {
     /// Create custom objects without their status, so that their operators start from the beginning
     #[arg(long, hide_short_help = true)]
     no_status: bool,
+}
+
+impl Choices {
+    fn conflicts(&self) -> Conflicts {
+        if self.overwrite { Conflicts::Overwrite } else { Conflicts::Keep }
+    }
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -111,7 +133,7 @@ enum StepError {
     #[error("{0}")]
     Refused(String),
     #[error(
-        "the namespace {0} was created again, and may belong to somebody else now; to put the earlier \
+        "its namespace was created again, and {0} may belong to somebody else now; to put the earlier \
          objects into it, including Secrets, pass --into-recreated-namespace"
     )]
     NamespaceRecreated(String),
@@ -128,27 +150,33 @@ impl StepError {
 }
 
 /// What history has yielded for one command.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 struct Work {
     /// First line of the output.
     heading: String,
     steps: Vec<Step>,
-    /// Objects that history can't decode, each with the reason.
+    /// Selected objects that can't be decoded, each with the reason.
     unreadable: Vec<String>,
+    /// Whether objects that the selected ones may need, such as Secrets, are hidden from the user.
+    may_lack_dependents: bool,
+    /// UIDs of dependents that must not be collected with a new owner: they are older, or other people have created them.
+    protected: BTreeSet<String>,
+    also_missing: Vec<Missing>,
     notes: Notes,
-    /// Whether the steps have the values of Secrets.
-    has_secrets: bool,
 }
 
-/// Where the steps of a run come from.
-enum Origin {
-    History {
-        /// The flags that select the same changes later, if those of the user may not.
-        fixed_flags: Option<String>,
-        /// Why the plan must not be applied.
-        objection: Option<Failure>,
-    },
-    File(Box<Preconditions>),
+/// What a command has found in history or in a snapshot, besides its [`Work`].
+#[derive(Default)]
+struct Findings {
+    /// The flags that select the same changes later, if those of the user may not.
+    fixed_flags: Option<String>,
+    /// Why the plan must not be applied.
+    refusal: Option<Failure>,
+    /// What was removed in the period, whether it is selected or not.
+    removed: Vec<Removed>,
+    /// Those of the new objects, if history shows all of them.
+    dependents: Option<Dependents>,
 }
 
 /// The cluster that a command changes, and its flags.
@@ -156,63 +184,88 @@ enum Origin {
 struct Target<'a> {
     api: &'a ApiClient,
     discovery: &'a Discovery,
+    advice: &'a Advice,
     is_pintle: bool,
-    /// Whether the steps have the values of Secrets.
-    has_secrets: bool,
     args: &'a UndoArgs,
 }
 
 /// Plans the steps, carries them out on request, and prints what became of each.
-async fn run(client: &HistoryClient, args: &UndoArgs, selected: Work, origin: Origin) -> Result<(), Failure> {
-    let target = Target { has_secrets: selected.has_secrets, ..Target::new(client, args) };
-    let mut work = selected.clone();
-    let saved = if let Origin::File(preconditions) = &origin { Some(&**preconditions) } else { None };
-    let left_out = plan::make(target, &mut work, saved).await.map_err(failed)?;
+async fn run(
+    client: &HistoryClient,
+    args: &UndoArgs,
+    mut work: Work,
+    findings: Findings,
+) -> Result<(), Failure> {
+    let target = Target::new(client, args);
+    work.also_missing = missing::find(target, findings.removed, &work.steps).await;
 
-    let mut objection = None;
-    match (origin, &args.save_plan) {
-        (Origin::File(_), _) => {}
-        (Origin::History { objection: Some(failure), .. }, _) => objection = Some(failure),
-        (Origin::History { .. }, Some(path)) => {
+    let selected = work.clone();
+    let mut plan = plan::make(target, &mut work, findings.dependents, None).await.map_err(failed)?;
+    plan.refusal = findings.refusal.or(plan.refusal);
+
+    match (&args.save_plan, findings.fixed_flags) {
+        _ if plan.refusal.is_some() || args.apply => {}
+        (Some(path), _) => {
             PlanFile::save(path, target, selected, &work.steps).await?;
-            work.notes.add(
-                [format!("The plan is saved. --plan {} --apply carries it out.", path.display())],
-                false,
-            );
+            work.notes
+                .add_remark(format!("The plan is saved. --plan {} --apply carries it out.", path.display()));
         }
-        (Origin::History { fixed_flags: Some(flags), .. }, None) if !args.apply => {
+        (None, Some(flags)) => {
             let note =
                 format!("To apply the same selection later, use {flags}, or keep the plan with --save-plan.");
-            work.notes.add([note], false);
+            work.notes.add_remark(note);
         }
-        (Origin::History { .. }, None) => {}
+        (None, None) => {}
     }
-
-    if args.apply && objection.is_none() {
-        apply::all(target, &mut work.steps, !work.unreadable.is_empty()).await;
-        finish::all(target, &mut work.steps).await;
-        verify::all(target, &mut work.steps).await;
-    }
-    work.steps.extend(left_out);
-    report::print(&work, args, objection)
+    carry_out(target, work, plan).await
 }
 
 /// [`run`] for a saved plan.
 async fn run_file(path: &Path, source: &SourceArgs, args: &UndoArgs) -> Result<(), Failure> {
     let mut of_source = Notes::default();
-    let mut client = HistoryClient::connect(source, Needs::Cluster, &mut of_source).await?;
-    client.identify_server().await?;
+    let client = HistoryClient::connect(source, Needs::Cluster, &mut of_source).await?;
     let PlanFile { mut choices, mut work, mut preconditions, .. } =
         PlanFile::load(path, Target::new(&client, args)).await?;
 
     // A plan outlives the history, so an archive that lags is no failure.
-    work.notes.add(of_source.sentences, false);
+    work.notes.add_page(of_source.sentences, false);
     let caller = caller(&client, args).await;
     preconditions.read_later_changes(&client, caller.as_deref(), &work.steps, &mut work.notes).await?;
 
     choices.into_recreated_namespace |= args.choices.into_recreated_namespace;
     choices.skip.extend_from_slice(&args.choices.skip);
-    run(&client, &UndoArgs { choices, ..args.clone() }, work, Origin::File(Box::new(preconditions))).await
+    let args = UndoArgs { choices, ..args.clone() };
+    let target = Target::new(&client, &args);
+    let plan = plan::make(target, &mut work, None, Some(&preconditions)).await.map_err(failed)?;
+    carry_out(target, work, plan).await
+}
+
+/// Writes only with `--apply`.
+async fn carry_out(target: Target<'_>, mut work: Work, plan: Plan) -> Result<(), Failure> {
+    let Plan { skipped, refusal } = plan;
+    let steps = &mut work.steps;
+    deletions::hold_back(target, steps, &skipped);
+
+    let mut not_ready = Vec::new();
+    if target.args.apply && refusal.is_some() {
+        // Volumes are erased while the user thinks about the refusal.
+        let rescues = steps.iter().take_while(|step| matches!(step.action, Action::Retain)).count();
+        apply::all(target, &mut steps[..rescues], false).await;
+        verify::all(target, &mut steps[..rescues]).await;
+    } else if target.args.apply {
+        let lacks_objects = work.may_lack_dependents || !work.unreadable.is_empty();
+        let deletions = steps.iter().position(Step::comes_last).unwrap_or(steps.len());
+        apply::all(target, &mut steps[..deletions], lacks_objects).await;
+        finish::all(target, steps).await;
+
+        deletions::hold_back(target, steps, &skipped);
+        apply::all(target, &mut steps[deletions..], lacks_objects).await;
+        verify::all(target, steps).await;
+        not_ready = workloads::not_ready(target, steps).await;
+    }
+
+    steps.extend(skipped.into_iter().map(plan::as_skipped));
+    report::print(&work, &not_ready, target.args, refusal)
 }
 
 /// Name of the user who runs the command. Without it, the changes of an earlier run count as somebody else's.
@@ -238,7 +291,13 @@ async fn for_each_step(activity: &'static str, steps: &mut [Step], work: impl As
 impl<'a> Target<'a> {
     fn new(client: &'a HistoryClient, args: &'a UndoArgs) -> Target<'a> {
         let api = client.api.as_ref().expect("these commands connect to a cluster");
-        Target { api, discovery: &client.discovery, is_pintle: client.is_pintle, has_secrets: true, args }
+        Target {
+            api,
+            discovery: &client.discovery,
+            advice: &client.advice,
+            is_pintle: client.is_pintle,
+            args,
+        }
     }
 
     /// `None` if the object does not exist.

@@ -2,18 +2,12 @@
 //! a Service.
 
 use super::step::Former;
-use crate::history_client::{HistoryClient, Notes, Parameters, since};
-use pintle_archive::Timestamp;
+use crate::history_client::{HistoryClient, Notes, Parameters};
 use pintle_command::failure::{Failure, failed};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
-use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange, When};
+use pintle_reports::history::{BEING_REPLACED, ChangeAction, ChangesReport, Gap, ObjectChange};
 use std::collections::HashMap;
-use std::time::Duration;
-
-/// How long after a cluster-scoped object was gone its dependents are looked for. They may be anywhere, so this reads
-/// all changes of that time. The garbage collector takes seconds.
-const COLLECTION_TIME: Duration = Duration::from_secs(600);
 
 /// An object as it was before its deletion began.
 pub(super) struct Removal {
@@ -96,11 +90,21 @@ pub(super) fn removals_in(changes: &[ObjectChange]) -> Result<Vec<(usize, Remova
     Ok(removals)
 }
 
+/// Whether an undo has made this change to delete an object, and to create the former one in its place.
+pub(super) fn is_replacing(change: &ObjectChange) -> Result<bool, Failure> {
+    if !change.is_removal() {
+        return Ok(false);
+    }
+    let deleted = former_of(change, change.before.as_deref())?;
+    Ok(deleted.is_some_and(|deleted| !deleted.object["metadata"]["annotations"][BEING_REPLACED].is_null()))
+}
+
 /// The object before or after a change, if the change has it.
 pub(super) fn former_of(change: &ObjectChange, json: Option<&str>) -> Result<Option<Former>, Failure> {
     let Some(json) = json else { return Ok(None) };
     let plural = change.object.split(['.', '/']).next().unwrap_or_default().to_owned();
-    Ok(Some(Former { object: parse_object(json)?, plural, is_custom: change.is_custom }))
+    let namespace = change.namespace_identity.clone();
+    Ok(Some(Former { object: parse_object(json)?, plural, is_custom: change.is_custom, namespace }))
 }
 
 pub(super) fn parse_object(json: &str) -> Result<Value, Failure> {
@@ -141,53 +145,25 @@ pub(super) fn caused_by(removals: &[Removal], roots: Vec<usize>) -> Vec<bool> {
     is_caused
 }
 
-/// The changes of the whole cluster after a revision, up to some minutes after a cluster-scoped object was gone.
-pub(super) async fn changes_while_collected(
-    client: &HistoryClient,
-    after: u64,
-    gone: Timestamp,
-    shows_secrets: bool,
-    notes: &mut Notes,
-) -> Result<Vec<ObjectChange>, Failure> {
-    let scope = vec![("allNamespaces", "true".to_owned()), since(When::Revision(after))];
-    let is_late = |change: &ObjectChange| change.time.since(gone) > COLLECTION_TIME;
-    let (changes, is_cut_off) = read_changes(client, scope, shows_secrets, notes, is_late).await?;
-
-    if is_cut_off {
-        let minutes = COLLECTION_TIME.as_secs() / 60;
-        notes.add(
-            [format!(
-                "Dependents elsewhere in the cluster are included if they went within {minutes} minutes."
-            )],
-            false,
-        );
-    }
-    Ok(changes)
-}
-
-/// Reads changes with their objects, until a page ends with one that is late. Also returns whether one did.
+/// Reads changes with their objects, until a page ends with one that is late. Even a plan needs the values of Secrets, to
+/// compare them. It never prints them.
 pub(super) async fn read_changes(
     client: &HistoryClient,
     mut parameters: Parameters,
-    shows_secrets: bool,
     notes: &mut Notes,
     is_late: impl Fn(&ObjectChange) -> bool,
-) -> Result<(Vec<ObjectChange>, bool), Failure> {
-    parameters.extend([("objects", "true".to_owned()), ("secrets", shows_secrets.to_string())]);
+) -> Result<Vec<ObjectChange>, Failure> {
+    parameters.extend([("objects", "true".to_owned()), ("secrets", "true".to_owned())]);
 
     let mut changes = Vec::new();
     let mut next = None;
     loop {
         let page: ChangesReport = client.page(&parameters, next).await?;
-        if page.changes.iter().any(|change| change.just_before == Timestamp::default()) {
-            return Err(Failure::with_help(
-                "the API server is of an earlier release",
-                "upgrade it, or pass --archive",
-            ));
-        }
-
-        notes.add(page.notes, page.is_incomplete);
+        add_gaps(notes, page.gaps)?;
+        notes.add_page(page.notes, page.is_incomplete);
+        notes.is_restricted |= page.is_restricted;
         notes.reach = page.reach;
+
         // The routine updates of controllers come without their objects, and are most of the changes.
         let is_useless = |change: &ObjectChange| {
             change.is_by_controller && change.action == ChangeAction::Changed && change.after.is_none()
@@ -195,7 +171,21 @@ pub(super) async fn read_changes(
         changes.extend(page.changes.into_iter().filter(|change| !is_useless(change)));
         next = page.next;
         if next.is_none() || changes.last().is_some_and(&is_late) {
-            return Ok((changes, next.is_some()));
+            return Ok(changes);
         }
     }
+}
+
+/// Fails if the server does not say where history has gaps, because no undo is safe then.
+pub(super) fn add_gaps(notes: &mut Notes, gaps: Option<Vec<Gap>>) -> Result<(), Failure> {
+    let gaps = gaps.ok_or_else(|| {
+        Failure::with_help(
+            "the API server is of an earlier release",
+            "use the `pintle` of that release, or pass --archive",
+        )
+    })?;
+    for gap in gaps {
+        notes.add_gap(gap);
+    }
+    Ok(())
 }

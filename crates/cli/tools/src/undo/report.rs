@@ -1,5 +1,6 @@
 //! Prints a row for each object, and decides the exit status.
 
+use super::missing::Missing;
 use super::step::{Action, Progress, Step};
 use super::{UndoArgs, Work};
 use pintle_command::errln;
@@ -30,14 +31,21 @@ struct Row {
 struct Report<'a> {
     is_applied: bool,
     objects: &'a [Row],
+    also_missing: &'a [Missing],
+    not_ready: &'a [String],
     notes: &'a [String],
     is_incomplete: bool,
     reach: Option<&'a str>,
 }
 
-/// With `--apply`, fails unless every object is as it was.
-pub(super) fn print(work: &Work, args: &UndoArgs, objection: Option<Failure>) -> Result<(), Failure> {
-    let is_applied = args.apply && objection.is_none();
+/// With `--apply`, fails unless every selected object is as it was.
+pub(super) fn print(
+    work: &Work,
+    not_ready: &[String],
+    args: &UndoArgs,
+    refusal: Option<Failure>,
+) -> Result<(), Failure> {
+    let is_applied = args.apply && refusal.is_none();
     let mut rows: Vec<Row> = work.steps.iter().map(|step| row(step, is_applied)).collect();
     let unreadable =
         |text: &String| Row { result: "failed", differences: vec![text.clone()], ..Row::default() };
@@ -49,6 +57,8 @@ pub(super) fn print(work: &Work, args: &UndoArgs, objection: Option<Failure>) ->
         let report = Report {
             is_applied,
             objects: &rows,
+            also_missing: &work.also_missing,
+            not_ready,
             notes: &notes.sentences,
             is_incomplete: notes.is_incomplete,
             reach: notes.reach.as_deref(),
@@ -58,15 +68,20 @@ pub(super) fn print(work: &Work, args: &UndoArgs, objection: Option<Failure>) ->
         let mut lines = vec![work.heading.clone(), String::new()];
         lines.extend(columns(&rows.iter().map(cells).collect::<Vec<_>>()));
         lines.push(String::new());
+        lines.extend(lines_of_missing(&work.also_missing));
         lines.extend(work.notes.lines());
-        lines.push(summary(&work.steps, is_applied, wrong));
+        lines.extend(not_ready.iter().map(|sentence| format!("not ready: {}", printable(sentence))));
+        lines.push(match refusal {
+            Some(_) => summary_of_refusal(&work.steps),
+            None => summary(&work.steps, is_applied, wrong),
+        });
         terminal::print(&(lines.join("\n") + "\n"))?;
     }
 
-    match objection {
-        Some(objection) if args.apply || args.save_plan.is_some() || work.steps.is_empty() => Err(objection),
-        Some(objection) => {
-            errln!("warning: {objection}");
+    match refusal {
+        Some(refusal) if args.apply || args.save_plan.is_some() || work.steps.is_empty() => Err(refusal),
+        Some(refusal) => {
+            errln!("warning: --apply would refuse this plan: {refusal}");
             Ok(())
         }
         None if is_applied && wrong > 0 => Err(Failure::with_help(
@@ -82,8 +97,11 @@ pub(super) fn print(work: &Work, args: &UndoArgs, objection: Option<Failure>) ->
 }
 
 fn row(step: &Step, is_applied: bool) -> Row {
-    let mut differences = step.differences.clone();
+    let mut differences = Vec::from_iter(step.mismatch.iter().chain(&step.differences).cloned());
     let mut remarks = step.remarks.clone();
+    if !step.has_failed() {
+        remarks.extend(step.later_fields.iter().map(|fields| format!("since then: {fields}")));
+    }
     let is_done = step.progress == Progress::Done;
 
     let mut result = match (&step.action, is_done) {
@@ -93,7 +111,7 @@ fn row(step: &Step, is_applied: bool) -> Row {
         (Action::Retain, true) => "retained",
         (Action::Create, false) => "create",
         (Action::Create, true) => "created",
-        (Action::Compare | Action::Untouched, _) => "exists",
+        (Action::Compare | Action::Exists | Action::Untouched | Action::SetBack(_), _) => "exists",
         (Action::Await, true) => "recreated",
         (Action::Await | Action::Skip, _) => "skip",
         (Action::Update(_), false) => "update",
@@ -108,7 +126,7 @@ fn row(step: &Step, is_applied: bool) -> Row {
     if let Progress::Failed(reason) = &step.progress {
         result = "failed";
         differences.insert(0, reason.clone());
-    } else if is_applied && !differences.is_empty() {
+    } else if !differences.is_empty() && (is_applied || is_done || result == "exists") {
         result = "differs";
     }
 
@@ -128,6 +146,25 @@ fn row(step: &Step, is_applied: bool) -> Row {
 fn cells(row: &Row) -> Vec<String> {
     let texts = [row.differences.as_slice(), row.remarks.as_slice()].concat();
     vec![row.result.to_owned(), printable(&row.title), printable(&texts.join("; "))]
+}
+
+fn lines_of_missing(also_missing: &[Missing]) -> Vec<String> {
+    if also_missing.is_empty() {
+        return Vec::new();
+    }
+
+    let cells =
+        |row: &Missing| vec!["missing".to_owned(), printable(&row.title), printable(&row.remarks.join("; "))];
+    let heading =
+        "These objects were deleted too, and are not selected. If you need one, undelete it by its name:";
+    let rows = columns(&Vec::from_iter(also_missing.iter().map(cells)));
+    [vec![heading.to_owned(), String::new()], rows, vec![String::new()]].concat()
+}
+
+fn summary_of_refusal(steps: &[Step]) -> String {
+    let has_retained = steps.iter().any(|step| step.progress == Progress::Done);
+    if has_retained { "Only the rows with `retained` were carried out." } else { "Nothing was changed." }
+        .to_owned()
 }
 
 fn summary(steps: &[Step], is_applied: bool, wrong: usize) -> String {
@@ -150,7 +187,10 @@ fn summary(steps: &[Step], is_applied: bool, wrong: usize) -> String {
     let work = format!("{created}{} of {} objects.", others.collect::<String>(), steps.len());
 
     match (is_applied, wrong) {
-        (true, 0) => format!("Created {work} All that was written has been read back, and is as it was."),
+        (true, 0) if steps.iter().any(|step| step.later_fields.is_some()) => format!(
+            "Created {work} Each selected object has been read back, and is as it was, apart from the fields after `since then`."
+        ),
+        (true, 0) => format!("Created {work} Each selected object has been read back, and is as it was."),
         (true, _) => format!("Created {work}"),
         (false, 0) => format!("Nothing was changed. --apply would create {work}"),
         (false, _) => {

@@ -5,6 +5,7 @@ use super::edits::content;
 use super::step::Former;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, Value};
+use pintle_reports::history::BEING_REPLACED;
 use serde::{Deserialize, Serialize};
 
 /// Metadata that the server sets.
@@ -18,13 +19,14 @@ const SERVER_METADATA: [&str; 7] = [
     "managedFields",
 ];
 /// Annotations that controllers keep up to date.
-const CONTROLLER_ANNOTATIONS: [&str; 6] = [
+const CONTROLLER_ANNOTATIONS: [&str; 7] = [
     "deployment.kubernetes.io/",
     "deprecated.daemonset.template.generation",
     "endpoints.kubernetes.io/last-change-trigger-time",
     "pv.kubernetes.io/",
     "volume.kubernetes.io/",
     UNDELETED_FROM,
+    BEING_REPLACED,
 ];
 /// Labels with the UID of a Job.
 const JOB_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
@@ -51,6 +53,7 @@ const GITOPS_MARKS: [(&str, &str); 4] = [
     ("kustomize.toolkit.fluxcd.io/name", "Flux"),
     ("helm.toolkit.fluxcd.io/name", "Flux"),
 ];
+const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
 const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 
@@ -127,6 +130,11 @@ pub(super) fn allocations(former: &Former) -> Vec<String> {
     ports.filter_map(Value::as_int).map(|port| port.to_string()).chain(addresses.map(str::to_owned)).collect()
 }
 
+/// Whether kubectl is among these field managers, so that a person has made the change.
+pub(super) fn is_by_hand<'a>(managers: impl IntoIterator<Item = &'a str>) -> bool {
+    managers.into_iter().any(|manager| manager.starts_with("kubectl"))
+}
+
 pub(super) fn is_terminating(object: &Value) -> bool {
     object.deletion_timestamp().is_some()
 }
@@ -165,7 +173,12 @@ pub(super) fn records_a_fact(former: &Former) -> bool {
 /// Whether a deletion without a known user is probably the everyday work of a controller.
 pub(super) fn is_routinely_deleted(former: &Former) -> bool {
     let holds_state = ["Secret", "ConfigMap", "PersistentVolumeClaim"].iter().any(|kind| former.is(kind));
+    // The API server keeps these for CRDs and Services.
+    let is_servers_own = (former.is("APIService")
+        && !former.object["metadata"]["labels"][AUTOMANAGED].is_null())
+        || former.is("IPAddress");
     is_made_by_controller(former)
+        || is_servers_own
         || records_a_fact(former)
         || has_expired(former)
         || (former.controller().is_some() && !holds_state)
@@ -214,6 +227,7 @@ pub(super) fn for_create(former: &Former, keeps_status: bool) -> Value {
     let deleted = &former.object;
     let mut object = without_server_fields(deleted);
     object.remove_meta("ownerReferences");
+    object.take_at(&["metadata", "annotations", BEING_REPLACED]);
     match object.entry_at(&["status"]) {
         Some(status) if keeps_status && former.is_custom && !status.is_null() => {
             renumber_generations(status, deleted.generation());
@@ -238,11 +252,7 @@ pub(super) fn for_create(former: &Former, keeps_status: bool) -> Value {
                 object.take_at(&["metadata", "annotations", annotation]);
             }
         }
-        // The controller fills it with a token of the new ServiceAccount.
-        "Secret" if deleted.text_at(&["type"]) == TOKEN_TYPE => {
-            object.take_at(&["data"]);
-            object.take_at(&["metadata", "annotations", "kubernetes.io/service-account.uid"]);
-        }
+        "Secret" if deleted.text_at(&["type"]) == TOKEN_TYPE => remove_token(&mut object),
         _ => {}
     }
     object
@@ -252,6 +262,11 @@ pub(super) fn set(object: &mut Value, path: &[&str], value: Value) {
     if let Some(field) = object.entry_at(path) {
         *field = value;
     }
+}
+
+/// The controller fills the Secret with a token of the new ServiceAccount.
+fn remove_token(secret: &mut Value) {
+    remove_all(secret, &[&["data"], &["metadata", "annotations", "kubernetes.io/service-account.uid"]]);
 }
 
 fn remove_generated_selector(job: &mut Value) {
@@ -355,7 +370,7 @@ pub(super) fn lasting_difference(former: &Former) -> Option<String> {
 
 /// The former and the live object, without the fields that may differ although the object is as it was.
 pub(super) fn comparable(former: &Former, live: &Value) -> [Value; 2] {
-    let mut objects = [content(&former.object), content(live)];
+    let mut objects = [&former.object, live].map(|object| without_controller_annotations(content(object)));
     for object in &mut objects {
         object.remove_meta("finalizers");
         match former.object.kind() {
@@ -370,27 +385,37 @@ pub(super) fn comparable(former: &Former, live: &Value) -> [Value; 2] {
             "PersistentVolume" => {
                 remove_all(object, &[&["spec", "claimRef", "uid"], &["spec", "claimRef", "resourceVersion"]])
             }
+            "Secret" if former.object.text_at(&["type"]) == TOKEN_TYPE => remove_token(object),
             "PersistentVolumeClaim" if former.object["spec"]["volumeName"].is_empty() => {
                 remove_all(object, &[&["spec", "volumeName"]]);
             }
             _ => {}
         }
-    }
 
-    // Controllers and admission add labels and annotations of their own.
-    for field in ["labels", "annotations"] {
-        let wanted = objects[0]["metadata"][field].as_map().cloned().unwrap_or_default();
-        let names =
-            wanted.keys().filter(|name| !CONTROLLER_ANNOTATIONS.iter().any(|start| name.starts_with(start)));
-        let names: Vec<_> = names.collect();
-
-        for object in &mut objects {
-            let all = object.remove_meta(field).unwrap_or_default();
-            let kept = names.iter().map(|name| ((*name).clone(), all[name.as_str()].clone()));
-            object.set_meta(field, kept.collect::<pintle_meta::Map>());
+        for field in ["labels", "annotations"] {
+            if object["metadata"][field].is_empty() {
+                object.remove_meta(field);
+            }
         }
     }
     objects
+}
+
+/// [`comparable`], without the labels and annotations that only the live object has. Admission and operators add those to
+/// an object that they see for the first time.
+pub(super) fn comparable_without_additions(former: &Former, live: &Value) -> [Value; 2] {
+    let [wanted, mut found] = comparable(former, live);
+    for field in ["labels", "annotations"] {
+        let names =
+            Vec::from_iter(found["metadata"][field].as_map().into_iter().flat_map(|map| map.keys()).cloned());
+        for name in names.iter().filter(|name| wanted["metadata"][field].get(name.as_str()).is_none()) {
+            found.take_at(&["metadata", field, name.as_str()]);
+        }
+        if found["metadata"][field].is_empty() {
+            found.remove_meta(field);
+        }
+    }
+    [wanted, found]
 }
 
 fn remove_all(object: &mut Value, paths: &[&[&str]]) {
@@ -399,9 +424,9 @@ fn remove_all(object: &mut Value, paths: &[&[&str]]) {
     }
 }
 
-/// Whether the Namespace `live` is `former`, or was created by an undelete of it.
-pub(super) fn is_same_namespace(former: &Value, live: &Value) -> bool {
-    live.uid() == former.uid() || live.text_at(&["metadata", "annotations", UNDELETED_FROM]) == former.uid()
+/// Whether the Namespace `live` has this UID, or was created by an undelete of the one that had it.
+pub(super) fn is_same_namespace(uid: &str, live: &Value) -> bool {
+    live.uid() == uid || live["metadata"]["annotations"][UNDELETED_FROM].as_str() == Some(uid)
 }
 
 /// Whether an object is the ServiceAccount `default` just as the controller has created it.
@@ -469,7 +494,12 @@ mod tests {
     use pintle_meta::value::parse;
 
     fn former(json: &str) -> Former {
-        Former { object: parse(json.as_bytes()).unwrap(), plural: String::new(), is_custom: false }
+        Former {
+            object: parse(json.as_bytes()).unwrap(),
+            plural: String::new(),
+            is_custom: false,
+            namespace: None,
+        }
     }
 
     #[test]
@@ -489,10 +519,10 @@ mod tests {
         let mut copy = undeleted.object.clone();
         copy.set_meta("uid", Value::from("3"));
 
-        assert!(is_same_namespace(&first.object, &first.object));
-        assert!(is_same_namespace(&first.object, &undeleted.object));
-        assert!(!is_same_namespace(&undeleted.object, &copy));
-        assert!(is_same_namespace(&undeleted.object, &for_create(&undeleted, false)));
+        assert!(is_same_namespace("1", &first.object));
+        assert!(is_same_namespace("1", &undeleted.object));
+        assert!(!is_same_namespace("2", &copy));
+        assert!(is_same_namespace("2", &for_create(&undeleted, false)));
     }
 
     #[test]

@@ -5,6 +5,7 @@ use super::{StepError, is_own_manager, rules};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
 use pintle_meta::{Object, Value};
+use pintle_reports::history::NamespaceIdentity;
 use serde::{Deserialize, Serialize};
 
 /// An object as history has it.
@@ -15,6 +16,9 @@ pub(super) struct Former {
     /// Name of its resource in URLs.
     pub(super) plural: String,
     pub(super) is_custom: bool,
+    /// The namespace in which it was. A plan of release 0.4 lacks that, and so does history in another storage cluster.
+    #[serde(default)]
+    pub(super) namespace: Option<NamespaceIdentity>,
 }
 
 impl Former {
@@ -28,12 +32,25 @@ impl Former {
         self.object.owner_references().iter().find(|owner| owner["controller"].as_bool() == Some(true))
     }
 
+    /// `deployments.apps`
+    pub(super) fn resource(&self) -> String {
+        match self.object.api_version().split_once('/') {
+            Some((group, _)) => format!("{}.{group}", self.plural),
+            None => self.plural.clone(),
+        }
+    }
+
     pub(super) fn collection(&self) -> Result<String, StepError> {
         Ok(collection_path(self.object.api_version(), self.object.namespace(), &self.plural)?)
     }
 
     pub(super) fn path(&self) -> Result<String, StepError> {
         Ok(format!("{}/{}", self.collection()?, segment(self.object.name())?))
+    }
+
+    /// The name of its namespace, or its own if it is a Namespace.
+    pub(super) fn place(&self) -> &str {
+        if self.is("Namespace") { self.object.name() } else { self.object.namespace() }
     }
 
     /// `Deployment shop/web`
@@ -51,8 +68,12 @@ pub(super) enum Action {
     Create,
     /// It was removed, and another object has its name now. That one is only compared with it.
     Compare,
-    /// It was never removed.
+    /// It was never removed, and is only compared with its stored version.
+    Exists,
+    /// It was never removed, and belongs to a controller.
     Untouched,
+    /// These edits are undone already, or can't be undone.
+    SetBack(Vec<Edit>),
     /// It was removed, and a controller is to create it again.
     Await,
     /// Nothing is to be done, for the reason in the remarks or differences.
@@ -77,12 +98,10 @@ pub(super) enum Progress {
 }
 
 /// The undone changes have deleted an object, and have created another one with its name.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Replacement {
     /// UID of the new object.
     pub(super) uid: String,
-    /// The last revision before the undone changes.
-    pub(super) last_revision: u64,
     /// Why the new object must not be deleted.
     pub(super) obstacle: Option<String>,
 }
@@ -124,6 +143,12 @@ pub(super) struct Step {
     pub(super) remarks: Vec<String>,
     /// How the object differs from what it was, or may differ. Each makes the command fail.
     pub(super) differences: Vec<String>,
+    /// The same for what the last comparison with the live object has shown. Reading back replaces it.
+    #[serde(skip)]
+    pub(super) mismatch: Option<String>,
+    /// The other fields in which an edited object differs from its stored version. Later changes have set them.
+    #[serde(skip)]
+    pub(super) later_fields: Option<String>,
 }
 
 impl Step {
@@ -145,6 +170,8 @@ impl Step {
             undone_managers: Vec::new(),
             remarks: Vec::new(),
             differences: Vec::new(),
+            mismatch: None,
+            later_fields: None,
         }
     }
 
@@ -194,6 +221,11 @@ impl Step {
     /// Whether an object is to take the place of the removed one, or has taken it.
     pub(super) fn is_restored(&self) -> bool {
         matches!(self.action, Action::Create | Action::Compare)
+    }
+
+    /// Whether it exists, and needs no write, apart from finishing it.
+    pub(super) fn is_left_as_it_is(&self) -> bool {
+        matches!(self.action, Action::Exists | Action::Untouched | Action::SetBack(_))
     }
 
     /// Whether a run of these commands has written the live object, and has not finished it yet.

@@ -28,7 +28,9 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step]) {
     }
 
     for_each_step("reading back", steps, async |step| {
-        if is_done(step) {
+        if is_done(step) || (matches!(step.action, Action::Exists | Action::SetBack(_)) && !step.has_failed())
+        {
+            step.mismatch = None;
             let found = read_back(target, step, &owners).await;
             let found = found.unwrap_or_else(|error| vec![format!("it can't be read back: {error}")]);
             let new: Vec<String> =
@@ -39,14 +41,28 @@ pub(super) async fn all(target: Target<'_>, steps: &mut [Step]) {
     .await;
 }
 
-/// How the object that has the name of a removed one differs from it.
+/// How an object differs from its stored version.
 pub(super) fn difference(former: &Former, live: &Value) -> Option<String> {
-    let [wanted, found] = rules::comparable(former, live);
-    let fields = changed_fields(&wanted, &found, !former.is("Secret"));
-    (!fields.is_empty()).then(|| format!("it is not as it was: {fields}"))
+    differing_fields(former, rules::comparable(former, live))
+        .map(|fields| format!("it is not as it was: {fields}"))
 }
 
-async fn read_back(target: Target<'_>, step: &Step, owners: &Owners) -> Result<Vec<String>, StepError> {
+/// The same for an object that this run has not written, with the way to set it back.
+pub(super) fn difference_of_existing(target: Target<'_>, former: &Former, live: &Value) -> Option<String> {
+    let advice = if target.args.choices.overwrite { "" } else { "; --overwrite sets it back" };
+    difference(former, live).map(|difference| difference + advice)
+}
+
+/// The fields in which an object differs from its stored version, although the selected edits are undone.
+pub(super) fn later_fields(former: &Former, undone: &Value) -> Option<String> {
+    differing_fields(former, rules::comparable(former, undone))
+}
+
+fn differing_fields(former: &Former, [wanted, found]: [Value; 2]) -> Option<String> {
+    Some(changed_fields(&wanted, &found, !former.is("Secret"))).filter(|fields| !fields.is_empty())
+}
+
+async fn read_back(target: Target<'_>, step: &mut Step, owners: &Owners) -> Result<Vec<String>, StepError> {
     if matches!(step.action, Action::Retain) {
         return Ok(Vec::from_iter(volumes::check_protection(target, step).await?));
     }
@@ -59,15 +75,30 @@ async fn read_back(target: Target<'_>, step: &Step, owners: &Owners) -> Result<V
         (_, Some(live)) => live,
     };
 
-    if let Action::Update(undone_edits) = &step.action {
-        let undone = edits::undo(undone_edits, &live);
+    if let Action::Update(undone_edits) | Action::SetBack(undone_edits) = &step.action {
+        let undone = edits::undo(undone_edits, &live, target.args.choices.conflicts());
+        step.later_fields = later_fields(&step.former, &undone.object);
         let fields = changed_fields(&undone.object, &live, !step.former.is("Secret"));
-        let again =
-            (!fields.is_empty()).then(|| format!("it has the values of the undone change again: {fields}"));
+        let again = (!fields.is_empty()).then(|| format!("it was changed again: {fields}"));
         return Ok(again.into_iter().chain(undone.conflict()).collect());
     }
+    if matches!(step.action, Action::Exists) {
+        return Ok(Vec::from_iter(difference_of_existing(target, &step.former, &live)));
+    }
 
-    let mut found = Vec::from_iter(difference(&step.former, &live));
+    let is_written = matches!(step.action, Action::Create)
+        && step.live.as_ref().is_some_and(|written| written.uid() == live.uid());
+    let lacks_nothing =
+        differing_fields(&step.former, rules::comparable_without_additions(&step.former, &live)).is_none();
+    let mut found = Vec::new();
+    if is_written && lacks_nothing {
+        step.later_fields = later_fields(&step.former, &live);
+    } else if is_written {
+        found.extend(difference(&step.former, &live));
+    } else {
+        found.extend(difference_of_existing(target, &step.former, &live));
+    }
+
     let references = owners.references(target, step).await?;
     found.extend(
         references.absent.iter().map(|owner| format!("without its owner {owner}, which does not exist")),

@@ -148,7 +148,8 @@ mod tests {
 
     fn step(json: &str) -> Step {
         let object = parse(json.as_bytes()).unwrap();
-        let former = Former { object: object.clone(), plural: String::new(), is_custom: false };
+        let former =
+            Former { object: object.clone(), plural: String::new(), is_custom: false, namespace: None };
         Step { wanted: object, ..Step::new(former, Action::Create) }
     }
 

@@ -6,6 +6,8 @@
 mod source;
 mod unpack;
 
+pub(crate) use source::Source;
+
 use super::progress::{self, Progress};
 use super::scratch_dir::ScratchDir;
 use crate::api_client::ApiClient;
@@ -17,7 +19,6 @@ use pintle_raftstore::backup::{self, BackupBuilder, Bump, RestoreOptions};
 use pintle_raftstore::key_index::Record;
 use pintle_raftstore::node::tenants::closed_key;
 use serde::{Deserialize, Serialize};
-use source::Source;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -39,19 +40,19 @@ pub struct SourceArgs {
     /// Time in the archive: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, or '10m ago'
     /// [default: its end]
     #[arg(long, value_name = "TIME", value_parser = Timestamp::parse, requires = "from", help_heading = HEADING)]
-    at: Option<Timestamp>,
+    pub(crate) at: Option<Timestamp>,
     /// Revision in the archive, in place of a time
     #[arg(long, alias = "to-revision", value_name = "REVISION", requires = "from", conflicts_with = "at", help_heading = HEADING, hide_short_help = true)]
-    at_revision: Option<u64>,
+    pub(crate) at_revision: Option<u64>,
     /// Timeline in the archive, as `pintle ctl archive status` shows it
     #[arg(long, value_name = "NUMBER", requires = "from", help_heading = HEADING, hide_short_help = true)]
-    timeline: Option<u32>,
+    pub(crate) timeline: Option<u32>,
     /// File with the keys of the archive [env: PINTLE_ARCHIVE_KEY_FILE]
     #[arg(long, value_name = "FILE", requires = "from", help_heading = HEADING, hide_short_help = true)]
-    archive_key_file: Option<PathBuf>,
+    pub(crate) archive_key_file: Option<PathBuf>,
     /// Name of a tenant, or the --etcd-prefix of a cluster; needed only if the source has several
     #[arg(long, value_name = "PREFIX", requires = "from", help_heading = HEADING, hide_short_help = true)]
-    prefix: Option<String>,
+    pub(crate) prefix: Option<String>,
 }
 
 /// What was copied. The names of these fields are stored in the data directory.
@@ -124,7 +125,7 @@ pub async fn copy(
 }
 
 /// The prefix that the user has named, or else that of the only cluster.
-async fn choose_prefix(source: &Source, named: Option<&str>) -> Result<String, Failure> {
+pub(crate) async fn choose_prefix(source: &Source, named: Option<&str>) -> Result<String, Failure> {
     let landmarks = source.keys_ending_with(format!("/{LANDMARK}").as_bytes()).await?;
     let prefixes: BTreeSet<&str> =
         landmarks.iter().filter_map(|key| std::str::from_utf8(key).ok()?.strip_suffix(LANDMARK)).collect();

@@ -14,26 +14,27 @@ use pintle_raftstore::backup::{BackupError, BackupKeys};
 use pintle_raftstore::key_index::Record;
 use std::collections::BTreeSet;
 use std::io;
+use std::os::fd::AsRawFd;
 use std::path::{Path, absolute};
 
 const PROGRESS: &str = "{msg:10} [{bar:40}] {pos}/{len} {eta}";
 
 type Visitor<'a> = &'a mut (dyn FnMut(Record) -> io::Result<()> + Send);
 
-pub(super) enum Source {
+pub(crate) enum Source {
     Snapshot(Box<BackupKeys>),
     Archive(Box<ArchivedState>),
 }
 
-pub(super) struct ArchivedState {
+pub(crate) struct ArchivedState {
     reader: Reader,
     moment: Moment,
     history: CopiedHistory,
 }
 
 impl Source {
-    /// A URL or a directory is an archive, and a file is a snapshot. A packed one is unpacked into `scratch`.
-    pub(super) async fn open(from: &str, args: &SourceArgs, scratch: &Path) -> Result<Source, Failure> {
+    /// A URL or a directory is an archive, and a file is a snapshot. A packed one is unpacked in the directory `scratch`.
+    pub(crate) async fn open(from: &str, args: &SourceArgs, scratch: &Path) -> Result<Source, Failure> {
         let path = Path::new(from);
         if from.contains("://") || path.is_dir() {
             return Ok(Source::Archive(Box::new(ArchivedState::open(from, args).await?)));
@@ -47,17 +48,17 @@ impl Source {
             let problem = format!("{from} is a file, and a snapshot has only one moment");
             return Err(Failure::with_help(
                 problem,
-                "leave out --at, --at-revision and --timeline, or name an archive",
+                "leave out the flags that choose one, such as --at, or name an archive",
             ));
         }
 
-        let unpacked = scratch.join("unpacked.db");
-        let opened = BackupKeys::open(path, &mut progress::of_stages());
-        let keys = match opened {
-            Err(BackupError::Packed { format, .. }) if unpack(format, path, &unpacked)? => {
-                let shown = format!("the content of {from}");
-                BackupKeys::open(&unpacked, &mut progress::of_stages()).map_err(|error| {
-                    failed(error.to_string().replace(&*unpacked.to_string_lossy(), &shown))
+        let keys = match BackupKeys::open(path, &mut progress::of_stages()) {
+            Err(error @ BackupError::Packed { format, .. }) => {
+                let unpacked = unpack(format, path, scratch)?.ok_or_else(|| failed(error))?;
+                let name = format!("/dev/fd/{}", unpacked.as_raw_fd());
+                let opened = BackupKeys::open(Path::new(&name), &mut progress::of_stages());
+                opened.map_err(|error| {
+                    failed(error.to_string().replace(&name, &format!("the content of {from}")))
                 })?
             }
             opened => opened.map_err(failed)?,
@@ -74,7 +75,7 @@ impl Source {
         }
     }
 
-    pub(super) fn describe_moment(&self) -> String {
+    pub(crate) fn describe_moment(&self) -> String {
         match self {
             Source::Snapshot(keys) if keys.is_verified() => format!("revision {}", keys.revision),
             Source::Snapshot(keys) => {
@@ -112,7 +113,7 @@ impl Source {
     }
 
     /// Passes the keys below a prefix to `visit`, whose errors are about the file `output`.
-    pub(super) async fn visit(&self, prefix: &str, output: &Path, visit: Visitor<'_>) -> Result<(), Failure> {
+    pub(crate) async fn visit(&self, prefix: &str, output: &Path, visit: Visitor<'_>) -> Result<(), Failure> {
         let prefix = prefix.as_bytes();
         let keys = match self {
             Source::Archive(state) => {
@@ -121,7 +122,7 @@ impl Source {
             Source::Snapshot(keys) => keys,
         };
 
-        let bar = progress_bar(PROGRESS, "copying", keys.keys().count() as u64);
+        let bar = progress_bar(PROGRESS, "reading", keys.keys().count() as u64);
         let visited = keys.visit(&mut |record| {
             bar.inc(1);
             if !record.key.starts_with(prefix) {

@@ -1,6 +1,7 @@
 //! Unpacks a snapshot as installers and cron jobs save it.
 
 use crate::ctl::progress::Progress;
+use crate::ctl::scratch_dir::ScratchDir;
 use flate2::read::MultiGzDecoder;
 use pintle_command::failure::Failure;
 use std::fs::File;
@@ -11,13 +12,15 @@ use zip::ZipArchive;
 /// Far more than any cluster has. It ends a file that would unpack without end.
 const BYTES_MAX: u64 = 128 << 30;
 const PACKED_HELP: &str = "the file may be cut or damaged; fetch it again, or take another snapshot";
-const SPACE_HELP: &str =
-    "choose a --data-dir with space for the unpacked snapshot, and three times its objects";
+const SPACE_HELP: &str = "the unpacked snapshot needs space there; choose another directory with $TMPDIR, or for \
+    `pintle dev` with --data-dir";
 
-/// Unpacks a file whose `format` is gzip, zstd or zip. Returns false for another format.
-pub(super) fn unpack(format: &str, packed: &Path, unpacked: &Path) -> Result<bool, Failure> {
+/// Unpacks a file whose `format` is gzip, zstd or zip, on the disk of the directory `scratch`. `None` for another format.
+///
+/// The result has all Secrets, so it has no name: it is gone when the process ends, also by a signal.
+pub(super) fn unpack(format: &str, packed: &Path, scratch: &Path) -> Result<Option<File>, Failure> {
     let unreadable = |error: io::Error| Failure::file(packed, &error, PACKED_HELP);
-    let unwritable = |error: io::Error| Failure::file(unpacked, &error, SPACE_HELP);
+    let unwritable = |error: io::Error| Failure::file(scratch, &error, SPACE_HELP);
     let file = File::open(packed).map_err(unreadable)?;
     let size = file.metadata().map_err(unreadable)?.len();
 
@@ -29,17 +32,20 @@ pub(super) fn unpack(format: &str, packed: &Path, unpacked: &Path) -> Result<boo
             zip = ZipArchive::new(&file).map_err(|error| unreadable(error.into()))?;
             largest_file(&mut zip).map_err(unreadable)?
         }
-        _ => return Ok(false),
+        _ => return Ok(None),
     };
 
-    let mut output = File::create_new(unpacked).map_err(unwritable)?;
+    let directory = ScratchDir::make(scratch)?;
+    let mut output = File::create_new(directory.path().join("unpacked.db")).map_err(unwritable)?;
+    drop(directory);
+
     let mut progress = Progress::new();
     let mut buffer = vec![0; 1 << 20];
     let mut written = 0;
     while written <= BYTES_MAX {
         let length = content.read(&mut buffer).map_err(unreadable)?;
         if length == 0 {
-            return Ok(true);
+            return Ok(Some(output));
         }
         output.write_all(&buffer[..length]).map_err(unwritable)?;
         written += length as u64;

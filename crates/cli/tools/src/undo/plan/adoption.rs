@@ -65,7 +65,7 @@ pub(super) fn name_other_sizes(steps: &mut [Step], contested: &HashSet<String>) 
             && let Some(current) = step.live.as_ref().map(replicas).filter(|current| *current != former)
         {
             step.differences.push(format!(
-                "it has {current} replicas, and had {former}; if its rollout is stuck, `kubectl scale` sets that back"
+                "it has {current} replicas, and had {former}; if its rollout is stuck, scale it back"
             ));
         }
     }

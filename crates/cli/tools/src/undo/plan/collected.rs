@@ -1,12 +1,12 @@
-//! What the garbage collector would delete together with the objects that a plan deletes. It follows the owner references
-//! that the cluster has now, so this reads those, and not history.
+//! What the garbage collector would delete together with the objects that a plan deletes. Each dependent of a new object has had
+//! a change in the period, so a whole history has all of them. Without one, the objects of the cluster are listed.
 
 use crate::api_client::ApiError;
 use crate::discovery::ApiResource;
 use crate::history_client::collection_path;
 use crate::undo::helm::Record;
 use crate::undo::step::{Former, Step};
-use crate::undo::{REQUESTS_AT_ONCE, StepError, Target, edits, rules};
+use crate::undo::{REQUESTS_AT_ONCE, StepError, Target, Work, edits, rules};
 use futures_util::{StreamExt, stream};
 use http::header::ACCEPT;
 use http::{Request, StatusCode};
@@ -20,40 +20,51 @@ const ONLY_METADATA: &str =
 const PAGE_SIZE: usize = 2000;
 
 /// Fails each deletion that would take more with it than the plan deletes, and than controllers have made for its object.
-pub(super) async fn check(target: Target<'_>, steps: &mut [Step], left_out: &[Step]) {
+pub(super) async fn check(target: Target<'_>, work: &mut Work, known: Option<Dependents>, skipped: &[Step]) {
     // Nothing depends on a record of Helm.
     let deletes = |step: &Step| step.deleted().is_some() && Record::of(&step.former).is_none();
+    let Work { steps, protected, notes, .. } = work;
+    if notes.is_incomplete {
+        for step in steps.iter_mut().filter(|step| deletes(step)) {
+            step.fail("it is not deleted, because history lacks what the notes name; check it, and delete it yourself");
+        }
+        return;
+    }
+
     let namespaces =
         steps.iter().filter(|step| deletes(step)).map(|step| step.former.object.namespace()).collect();
-    let dependents = Dependents::read(target, namespaces).await;
+    let dependents = match known {
+        Some(dependents) => Ok(dependents),
+        None => Dependents::read(target, namespaces).await,
+    };
 
-    let rows: HashSet<String> = steps.iter().chain(left_out).map(|step| step.uid().to_owned()).collect();
+    let rows: HashSet<String> = steps.iter().chain(skipped).map(|step| step.uid().to_owned()).collect();
     let deleted: HashSet<String> =
         steps.iter().filter_map(|step| Some(step.deleted()?.uid().to_owned())).collect();
     let may_go = |owner: &Value, dependent: &Former| {
         let uid = dependent.object.uid();
-        deleted.contains(uid) || (!rows.contains(uid) && was_made_for(owner, dependent))
+        deleted.contains(uid)
+            || (!rows.contains(uid) && !protected.contains(uid) && was_made_for(owner, dependent))
     };
 
     for step in steps.iter_mut().filter(|step| deletes(step)) {
-        match (&dependents, step.deleted()) {
-            (Ok(dependents), Some(owner)) => {
-                if let Some(lost) =
-                    dependents.of(owner.uid()).into_iter().find(|dependent| !may_go(owner, dependent))
-                {
-                    step.fail(format!("it is not deleted, because {} would go with it", lost.title()));
-                } else if !dependents.forbidden.is_empty() {
-                    let resources = edits::listed(dependents.forbidden.iter().cloned().collect());
-                    step.remarks.push(format!(
-                        "what it owns is deleted with it, also among {resources}, which you may not list"
-                    ));
+        let owner = step.deleted().expect("only deletions are checked");
+        let reason = match &dependents {
+            Err(error) => format!("its dependents can't be read: {error}"),
+            Ok(dependents) if !dependents.forbidden.is_empty() => {
+                let resources = edits::listed(dependents.forbidden.iter().cloned().collect());
+                format!(
+                    "it may own objects among {resources}, which you may not list; check it, and delete it yourself"
+                )
+            }
+            Ok(dependents) => {
+                match dependents.of(owner.uid()).into_iter().find(|other| !may_go(owner, other)) {
+                    Some(lost) => format!("{} would go with it", lost.title()),
+                    None => continue,
                 }
             }
-            (Err(error), _) => {
-                step.fail(format!("it is not deleted, because its dependents can't be read: {error}"))
-            }
-            (Ok(_), None) => {}
-        }
+        };
+        step.fail(format!("it is not deleted, because {reason}"));
     }
 }
 
@@ -65,11 +76,8 @@ fn was_made_for(owner: &Value, dependent: &Former) -> bool {
     // A network plugin keeps an object for each Pod, without making the Pod its controller.
     let is_of_pod = dependent.object.owner_references().iter().all(|owner| owner.kind() == "Pod");
     // `kubectl create job --from` also sets a controller.
-    let is_by_hand = dependent
-        .object
-        .meta_list("managedFields")
-        .iter()
-        .any(|entry| entry.text_at(&["manager"]).starts_with("kubectl"));
+    let entries = dependent.object.meta_list("managedFields");
+    let is_by_hand = rules::is_by_hand(entries.iter().map(|entry| entry.text_at(&["manager"])));
     (dependent.controller().is_some() || is_of_pod)
         && !is_by_hand
         && !is_older
@@ -77,7 +85,7 @@ fn was_made_for(owner: &Value, dependent: &Former) -> bool {
 }
 
 #[derive(Default)]
-struct Dependents {
+pub(in crate::undo) struct Dependents {
     /// The metadata of live objects, by the UIDs of their owners.
     by_owner: HashMap<String, Vec<Former>>,
     /// The resources that the user may not list. Even the role `admin` has some.
@@ -112,7 +120,7 @@ impl Dependents {
         Ok(dependents)
     }
 
-    fn add(&mut self, dependent: &Former) {
+    pub(in crate::undo) fn add(&mut self, dependent: &Former) {
         for owner in dependent.object.owner_references() {
             self.by_owner.entry(owner.text_at(&["uid"]).to_owned()).or_default().push(dependent.clone());
         }
@@ -169,7 +177,7 @@ async fn list_owned(
                 .map(|entry| Value::from([("manager", entry["manager"].clone())]));
             object.set_meta("managedFields", Value::from_iter(managers));
             // A custom kind with the name of one that holds data is then kept, too.
-            owned.push(Former { object, plural: resource.plural.clone(), is_custom: false });
+            owned.push(Former { object, plural: resource.plural.clone(), is_custom: false, namespace: None });
         }
 
         next = page.text_at(&["metadata", "continue"]).to_owned();

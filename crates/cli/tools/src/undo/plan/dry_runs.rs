@@ -59,8 +59,7 @@ pub(super) async fn creates_and_deletions(target: Target<'_>, steps: &mut [Step]
     let is_possible = |step: &Step| {
         let object = &step.former.object;
         let is_served = target.discovery.of_kind(object.api_version(), object.kind()).is_some();
-        let is_whole = target.has_secrets || !step.former.is("Secret");
-        is_served && is_whole && !new_namespaces.contains(object.namespace())
+        is_served && !new_namespaces.contains(object.namespace())
     };
 
     for_each_step("checking", steps, async |step| {
@@ -77,7 +76,7 @@ pub(super) async fn creates_and_deletions(target: Target<'_>, steps: &mut [Step]
             Ok(Some(error)) if may_need_earlier_row => {
                 step.remarks.push(format!("without the earlier rows, the server rejects it: {error}"));
             }
-            Ok(Some(error)) => step.differences.push(format!("the server rejects it: {error}")),
+            Ok(Some(error)) => step.mismatch = Some(format!("the server rejects it: {error}")),
             Err(error) => step.remarks.push(format!("its dry run has failed: {error}")),
         }
     })

@@ -9,13 +9,16 @@ use crate::undo::{Choices, Target, Work};
 use http::StatusCode;
 use pintle_command::failure::{Failure, failed};
 use pintle_meta::Object;
+use pintle_reports::history::NamespaceIdentity;
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-const FORMAT: u32 = 1;
+/// Format 1 is that of release 0.4. Its steps don't have the UIDs of their namespaces.
+const FORMAT: u32 = 2;
 const SYSTEM_NAMESPACE: &str = "/api/v1/namespaces/kube-system";
 /// A plan has the values of Secrets.
 const ONLY_OWNER: u32 = 0o600;
@@ -66,8 +69,9 @@ impl PlanFile {
         let json = fs::read(path)
             .map_err(|error| Failure::with_help(format!("{}: {error}", path.display()), help))?;
         // The error may quote the value of a Secret.
-        let file = serde_json::from_slice::<PlanFile>(&json).ok().filter(|file| file.format == FORMAT);
-        let file = file.ok_or_else(|| {
+        let file =
+            serde_json::from_slice::<PlanFile>(&json).ok().filter(|file| (1..=FORMAT).contains(&file.format));
+        let mut file = file.ok_or_else(|| {
             Failure::with_help(format!("{} is no plan that this release can read", path.display()), help)
         })?;
 
@@ -75,7 +79,21 @@ impl PlanFile {
             let problem = format!("the plan is for another cluster, which was at {:?}", file.cluster.url);
             return Err(Failure::with_help(problem, "choose that cluster with --context or --kubeconfig"));
         }
+        if file.format == 1 {
+            file.add_namespaces();
+        }
         Ok(file)
+    }
+
+    /// The objects of a namespace that the plan brings back were in that one.
+    fn add_namespaces(&mut self) {
+        let removed = self.work.steps.iter().filter(|step| step.former.is("Namespace") && step.is_restored());
+        let uids: HashMap<String, String> =
+            removed.map(|step| (step.former.place().to_owned(), step.uid().to_owned())).collect();
+        for step in &mut self.work.steps {
+            let uid = uids.get(step.former.object.namespace()).cloned();
+            step.former.namespace = uid.map(|uid| NamespaceIdentity { uid, is_current: false });
+        }
     }
 }
 

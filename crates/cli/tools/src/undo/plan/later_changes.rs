@@ -3,7 +3,7 @@
 
 use crate::history_client::{HistoryClient, Notes, since};
 use crate::undo::helm::{Record, Release};
-use crate::undo::removals::{former_of, read_changes};
+use crate::undo::removals::{former_of, is_replacing, read_changes};
 use crate::undo::step::Step;
 use crate::undo::{is_own_manager, rules};
 use pintle_command::failure::{Failure, failed};
@@ -15,6 +15,8 @@ use std::collections::{BTreeSet, HashSet};
 pub(in crate::undo) struct LaterChanges {
     /// Paths of the objects that people have written.
     written: HashSet<String>,
+    /// Paths of the objects that an earlier run has deleted, to replace them.
+    replaced: HashSet<String>,
     /// Releases whose records they have written.
     releases: HashSet<Release>,
 }
@@ -38,24 +40,19 @@ impl LaterChanges {
         let mut later = LaterChanges::default();
         let mut gaps = Notes::default();
         for scope in scopes {
-            match read_changes(client, vec![scope, since(When::Revision(revision))], false, &mut gaps, |_| {
-                false
-            })
-            .await
+            match read_changes(client, vec![scope, since(When::Revision(revision))], &mut gaps, |_| false)
+                .await
             {
-                Ok((changes, _)) => changes.iter().try_for_each(|change| later.add(change, caller))?,
-                Err(failure) => gaps.add([failure.to_string().replace('\n', "; ")], true),
+                Ok(changes) => changes.iter().try_for_each(|change| later.add(change, caller))?,
+                Err(failure) => gaps.add_omission(failure.to_string().replace('\n', "; ")),
             }
         }
 
         if gaps.is_incomplete {
             let reasons = gaps.sentences.join(" ");
-            notes.add(
-                [format!(
-                    "History does not show all that others have done since the plan was saved: {reasons}"
-                )],
-                false,
-            );
+            notes.add_remark(format!(
+                "History does not show all that others have done since the plan was saved: {reasons}"
+            ));
         }
         Ok(later)
     }
@@ -74,22 +71,28 @@ impl LaterChanges {
             return Ok(());
         };
 
+        if is_of_earlier_run && is_replacing(change)? {
+            self.replaced.insert(written.path().map_err(failed)?);
+        }
+
         // If an earlier run has created an object, and it is missing again, somebody has deleted it on purpose.
         if !is_of_earlier_run || change.action == ChangeAction::Created {
             self.written.insert(written.path().map_err(failed)?);
         }
-        if !is_of_earlier_run {
-            self.releases.extend(Record::of(&written).map(|record| record.release));
+        if !is_of_earlier_run && Record::of(&written).is_some() {
+            self.releases.extend(Release::of(&written));
         }
         Ok(())
     }
 
+    /// Whether history shows that an earlier run, and nobody else, has deleted the object that has to make room.
+    pub(super) fn has_begun_to_replace(&self, step: &Step) -> bool {
+        step.former.path().is_ok_and(|path| self.replaced.contains(&path))
+    }
+
     /// Why the write of this step must not be made any more.
     pub(super) fn objection(&self, step: &Step) -> Option<&'static str> {
-        let release = Record::of(&step.former)
-            .map(|record| record.release)
-            .or_else(|| Release::of_object(&step.former.object));
-        if release.is_some_and(|release| self.releases.contains(&release)) {
+        if Release::of(&step.former).is_some_and(|release| self.releases.contains(&release)) {
             return Some("Helm has changed its release since the plan was saved");
         }
 

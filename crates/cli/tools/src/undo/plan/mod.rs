@@ -4,64 +4,81 @@ mod adoption;
 mod collected;
 mod dependents;
 mod dry_runs;
+mod existing;
 mod file;
 mod later_changes;
 mod preconditions;
+mod records;
 mod rescue;
 mod updates;
 
+pub(super) use collected::Dependents;
 pub(super) use file::PlanFile;
-pub(super) use preconditions::Preconditions;
 
-use super::helm::{self, Record};
+use super::helm::Record;
 use super::rules::{self, Phase};
 use super::step::{Action, Step};
-use super::{REQUESTS_AT_ONCE, StepError, Target, Work, verify, volumes};
+use super::{REQUESTS_AT_ONCE, StepError, Target, Work, namespaces, refusals, verify, volumes};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::StatusCode;
+use pintle_command::failure::Failure;
 use pintle_command::terminal::progress_bar;
 use pintle_meta::{Object, Value};
+use preconditions::Preconditions;
 use std::collections::{HashMap, HashSet};
 
 /// Owners that are followed from one object. References may form a circle.
 const OWNERS_MAX: usize = 32;
 
-/// Completes the steps, and sorts them into the order in which they are carried out. Returns those for existing objects
-/// that the user has left out.
+/// What planning yields besides the steps.
+pub(super) struct Plan {
+    /// The steps for existing objects that the user has left out, with the actions that they would have had.
+    pub(super) skipped: Vec<Step>,
+    /// Why nothing must be written.
+    pub(super) refusal: Option<Failure>,
+}
+
+/// Completes the steps, and sorts them into the order in which they are carried out. `dependents` are those of the new
+/// objects, if they are known already.
 pub(super) async fn make(
     target: Target<'_>,
     work: &mut Work,
+    dependents: Option<Dependents>,
     saved: Option<&Preconditions>,
-) -> Result<Vec<Step>, StepError> {
+) -> Result<Plan, StepError> {
+    let unreadable = refusals::for_unreadable(work).filter(|_| !target.args.keep_going);
     let steps = &mut work.steps;
-    let skipped = &target.args.choices.skip;
-    let mut left_out = leave_out(steps, skipped);
+    let titles = &target.args.choices.skip;
+    let mut skipped = leave_out(steps, titles);
     leave_to_controllers(steps);
     free_addresses_first(steps);
     let contested = adoption::contested_owners(target, steps).await?;
     sort(steps, &contested);
 
+    // First, because a dry run would send a Secret to the webhooks of the namespace's new owner.
+    let recreated = namespaces::check_plan(target, steps).await?;
     plan_steps(target, steps).await?;
     adoption::name_other_sizes(steps, &contested);
     skip_workloads_of_other_owners(steps);
-    dependents::hold_back(steps, &left_out);
-    check_namespaces(target, steps).await?;
+    dependents::hold_back(steps, &skipped);
 
     let mut rescues = rescue::steps_for(target, steps, &mut work.notes).await?;
-    left_out.extend(leave_out(&mut rescues, skipped));
+    skipped.extend(leave_out(&mut rescues, titles));
     steps.splice(..0, rescues);
 
     if let Some(preconditions) = saved {
         preconditions.check(target, steps).await?;
     }
-    collected::check(target, steps, &left_out).await;
-    dependents::hold_back(steps, &left_out);
+    records::check(target, steps, &skipped).await?;
+    collected::check(target, work, dependents, &skipped).await;
+    let steps = &mut work.steps;
+    dependents::hold_back(steps, &skipped);
     skip_pods_of_living_owners(steps);
 
-    let titles: HashSet<String> = steps.iter().chain(&left_out).map(|step| step.former.title()).collect();
-    if let Some(unknown) = skipped.iter().find(|title| !titles.contains(*title)) {
+    let known: HashSet<String> = steps.iter().chain(&skipped).map(|step| step.former.title()).collect();
+    if let Some(unknown) = titles.iter().find(|title| !known.contains(*title)) {
         return Err(StepError::Refused(format!(
             "the plan has no row {unknown:?}; name a row as it is printed, such as --skip 'Secret shop/db'"
         )));
@@ -71,25 +88,29 @@ pub(super) async fn make(
     if !target.args.apply {
         dry_runs::creates_and_deletions(target, steps).await;
     }
-    Ok(left_out)
+    Ok(Plan { skipped, refusal: unreadable.or(recreated) })
 }
 
 /// A removed object stays in the plan, so that its dependents are skipped with it. The others are returned.
 fn leave_out(steps: &mut Vec<Step>, titles: &[String]) -> Vec<Step> {
     let is_left_out = |step: &Step| titles.contains(&step.former.title());
-    let mut existing: Vec<Step> =
-        steps.extract_if(.., |step| is_left_out(step) && !step.is_restored()).collect();
-
-    for step in steps.iter_mut().filter(|step| is_left_out(step)).chain(&mut existing) {
-        step.remarks.clear();
-        step.differences.clear();
-        step.skip("--skip leaves it out");
-        if Record::of(&step.former).is_some() {
-            step.differences
-                .push("without this row, Helm may take another revision for the deployed one".to_owned());
-        }
+    let existing = steps.extract_if(.., |step| is_left_out(step) && !step.is_restored()).collect();
+    for step in steps.iter_mut().filter(|step| is_left_out(step)) {
+        *step = as_skipped(step.clone());
     }
     existing
+}
+
+/// The row of a step that the user has left out.
+pub(super) fn as_skipped(mut step: Step) -> Step {
+    step.remarks.clear();
+    step.differences.clear();
+    step.skip("--skip leaves it out");
+    if Record::of(&step.former).is_some() {
+        step.differences
+            .push("without this row, Helm may take another revision for the deployed one".to_owned());
+    }
+    step
 }
 
 async fn plan_steps(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepError> {
@@ -106,7 +127,8 @@ async fn plan_steps(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepEr
             progress.inc(1);
             Ok(())
         };
-        let wanted = group.iter_mut().filter(|step| !matches!(step.action, Action::Skip));
+        let wanted =
+            group.iter_mut().filter(|step| !matches!(step.action, Action::Skip) && !step.has_failed());
         stream::iter(wanted).map(plan).buffer_unordered(REQUESTS_AT_ONCE).try_collect::<()>().await?;
 
         let volumes = group
@@ -257,26 +279,15 @@ async fn plan_step(
             return Err(StepError::Refused(reason.to_owned()));
         }
         Action::Create if is_same_object => {
-            step.action = Action::Untouched;
-            let is_comparable = target.has_secrets || !step.former.is("Secret");
-            if is_comparable
-                && step.live.as_ref().is_some_and(|live| verify::difference(&step.former, live).is_some())
-            {
-                step.remarks.push(
-                    "it was not deleted, but has changed since; `pintle revert` undoes edits".to_owned(),
-                );
-            }
-
-            let is_uninstalled = |record: &Value| helm::status(record).starts_with("uninstall");
-            if Record::of(&step.former).is_some()
-                && step.live.as_ref().is_some_and(is_uninstalled)
-                && !is_uninstalled(&step.former.object)
-            {
-                step.differences
-                    .push("Helm takes the release for uninstalled; `pintle revert` undoes that".to_owned());
+            step.action = Action::Exists;
+            existing::plan(target, step).await?;
+        }
+        Action::Create => {
+            plan_creation(target, step, restored_volumes).await?;
+            if matches!(step.action, Action::Compare) {
+                existing::plan(target, step).await?;
             }
         }
-        Action::Create => plan_creation(target, step, restored_volumes).await?,
         Action::Update(undone_edits) => {
             let undone_edits = undone_edits.clone();
             updates::plan(target, step, &undone_edits).await?;
@@ -294,11 +305,10 @@ async fn plan_creation(
     step.wanted = rules::for_create(&step.former, !target.args.choices.no_status);
     step.differences.extend(rules::lasting_difference(&step.former));
 
-    if let Some(live) = &step.live {
-        check_tenant(target, step, live)?;
-        if !rules::is_plain_default_account(live) || verify::difference(&step.former, live).is_none() {
-            step.action = Action::Compare;
-        }
+    if let Some(live) = &step.live
+        && (!rules::is_plain_default_account(live) || verify::difference(&step.former, live).is_none())
+    {
+        step.action = Action::Compare;
     }
     if step.former.is("PersistentVolumeClaim") {
         volumes::plan(target, step, restored_volumes).await?;
@@ -309,16 +319,6 @@ async fn plan_creation(
     }
 
     if matches!(step.action, Action::Compare) {
-        // With --apply, the objects are compared at the end. Without it, the values of Secrets may be hidden.
-        if let Some(live) = &step.live
-            && !target.args.apply
-        {
-            if step.is_unfinished() && !live.meta_list("managedFields").is_empty() {
-                step.remarks.push("an earlier run has not finished it".to_owned());
-            } else if !step.former.is("Secret") {
-                step.differences.extend(verify::difference(&step.former, live));
-            }
-        }
         return Ok(());
     }
 
@@ -373,15 +373,6 @@ fn remark_on_status(target: Target<'_>, step: &Step) -> Option<&'static str> {
     })
 }
 
-/// Fails if `live` only has the name of this Namespace: it must not get the Secrets of an earlier tenant.
-pub(super) fn check_tenant(target: Target<'_>, step: &Step, live: &Value) -> Result<(), StepError> {
-    let is_recreated = step.former.is("Namespace") && !rules::is_same_namespace(&step.former.object, live);
-    if is_recreated && !target.args.choices.into_recreated_namespace {
-        return Err(StepError::NamespaceRecreated(step.former.object.name().to_owned()));
-    }
-    Ok(())
-}
-
 /// A custom object stays stored in a version after its CRD has stopped serving it. An API server converts it for
 /// history if it can. Otherwise this does, if the CRD needs no webhook for that.
 async fn choose_served_version(target: Target<'_>, step: &mut Step, crds: &[Value]) -> Result<(), StepError> {
@@ -434,7 +425,10 @@ fn skip_workloads_of_other_owners(steps: &mut [Step]) {
     let is_another = |step: &&Step| {
         let is_own = step.is_unfinished()
             && step.live.as_ref().is_some_and(|live| !live.meta_list("managedFields").is_empty());
-        let differs = step.live.as_ref().is_some_and(|live| verify::difference(&step.former, live).is_some());
+        let differs = step.live.as_ref().is_some_and(|live| {
+            let [wanted, found] = rules::comparable_without_additions(&step.former, live);
+            wanted != found
+        });
         matches!(step.action, Action::Compare) && step.phase >= Phase::Custom && !is_own && differs
     };
     let others: HashSet<String> = steps.iter().filter(is_another).map(|step| step.uid().to_owned()).collect();
@@ -464,28 +458,4 @@ fn skip_pods_of_living_owners(steps: &mut [Step]) {
             Some(_) => {}
         }
     }
-}
-
-/// Fails the steps whose namespace is known to be deleted, and is not brought back.
-async fn check_namespaces(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepError> {
-    let planned = objects_of(steps, "Namespace");
-    let mut is_deleted: HashMap<String, bool> =
-        planned.iter().map(|namespace| (namespace.name().to_owned(), false)).collect();
-    is_deleted.insert(String::new(), false);
-
-    for step in steps.iter_mut().filter(|step| matches!(step.action, Action::Create)) {
-        let namespace = step.former.object.namespace().to_owned();
-        if !is_deleted.contains_key(&namespace) {
-            let is_missing = match target.get(&format!("/api/v1/namespaces/{}", segment(&namespace)?)).await {
-                Err(error) if error.has_code(StatusCode::FORBIDDEN) => false,
-                other => other?.is_none(),
-            };
-            is_deleted.insert(namespace.clone(), is_missing);
-        }
-
-        if is_deleted[&namespace] {
-            step.fail(format!("its namespace is deleted; undelete namespace/{namespace}"));
-        }
-    }
-    Ok(())
 }

@@ -2,8 +2,9 @@
 //! the history has expired.
 
 use super::later_changes::LaterChanges;
+use super::records;
 use crate::api_client::segment;
-use crate::history_client::{HistoryClient, Notes, collection_path};
+use crate::history_client::{HistoryClient, Notes};
 use crate::undo::helm::Record;
 use crate::undo::step::{Action, Step, as_json};
 use crate::undo::{StepError, Target, edits};
@@ -91,7 +92,8 @@ impl Preconditions {
         for step in steps {
             let Some(write) = Write::of(step) else { continue };
             let planned = self.writes.get(step.uid());
-            let ends_replacement = matches!((planned, &write), (Some(Write::Replace(_)), Write::Create));
+            let ends_replacement = matches!((planned, &write), (Some(Write::Replace(_)), Write::Create))
+                && self.later.has_begun_to_replace(step);
 
             if planned != Some(&write) && !ends_replacement {
                 step.fail("it has changed since the plan was saved; make a new plan");
@@ -122,11 +124,7 @@ async fn read_context(target: Target<'_>, steps: &[Step]) -> Result<Vec<Value>, 
         let namespace = former.object.namespace();
         paths.insert(format!("/api/v1/namespaces/{}", segment(namespace)?));
         if let Some(record) = Record::of(former) {
-            let records = collection_path("v1", namespace, &former.plural)?;
-            paths.insert(format!(
-                "{records}?labelSelector=owner%3Dhelm,name%3D{}",
-                segment(&record.release.name)?
-            ));
+            paths.insert(records::list_path(former, &record)?);
         }
     }
 

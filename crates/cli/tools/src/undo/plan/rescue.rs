@@ -25,7 +25,7 @@ pub(super) async fn steps_for(
         Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
             let note = "A deletion is under way, and may erase the data of volumes when it ends. You may not list \
                         PersistentVolumes, so ask an administrator now to set their reclaim policy to Retain.";
-            notes.add([note.to_owned()], false);
+            notes.add_remark(note);
             return Ok(Vec::new());
         }
         other => other?.unwrap_or_default(),
@@ -36,15 +36,15 @@ pub(super) async fn steps_for(
     if !affected.is_empty() {
         let note = "A deletion is under way, and erases each volume without the reclaim policy Retain when it ends. Apply \
                     the rows with `retain` at once. When the deletion has ended, make a new plan with --rebind-volumes.";
-        notes.add([note.to_owned()], false);
+        notes.add_remark(note);
     }
     for volume in affected.iter().filter(|volume| rules::is_terminating(volume)) {
         let name = volume.name();
         let note = format!(
-            "The PersistentVolume {name} is being deleted too. When it is gone, run `pintle undelete pv/{name} --apply` \
-             first, or its claim comes back without data."
+            "The PersistentVolume {name} is being deleted too. When it is gone, undelete it first, or its claim comes \
+             back without data."
         );
-        notes.add([note], false);
+        notes.add_remark(note);
     }
     Ok(affected
         .into_iter()
@@ -93,7 +93,7 @@ fn retain(volume: &Value) -> Step {
     rules::set(&mut object, &["apiVersion"], "v1".into());
     rules::set(&mut object, &["kind"], "PersistentVolume".into());
 
-    let former = Former { object, plural: "persistentvolumes".to_owned(), is_custom: false };
+    let former = Former { object, plural: "persistentvolumes".to_owned(), is_custom: false, namespace: None };
     let remark = format!(
         "reclaim policy: {} -> Retain, so that its data is not erased",
         volume.text_at(&RECLAIM_POLICY)

@@ -1,9 +1,9 @@
 //! Plans the undoing of edits: an update, or a replacement if a field is immutable.
 
-use super::{check_tenant, dry_runs, plan_creation};
+use super::{dry_runs, plan_creation};
 use crate::undo::edits::{self, Edit, changed_fields};
 use crate::undo::step::{Action, Replacement, Step};
-use crate::undo::{StepError, Target};
+use crate::undo::{StepError, Target, verify};
 use http::StatusCode;
 use pintle_meta::Object;
 
@@ -13,18 +13,19 @@ pub(super) async fn plan(
     undone_edits: &[Edit],
 ) -> Result<(), StepError> {
     let Some(live) = &step.live else { return plan_for_missing_object(target, step).await };
-    if step.replacement.is_some() {
-        check_tenant(target, step, live)?;
-    }
-
-    let undone = edits::undo(undone_edits, live);
+    let undone = edits::undo(undone_edits, live, target.args.choices.conflicts());
     if undone_edits.iter().any(|edit| edit.changes_owners) {
         step.differences.push("its owner references are not set back".to_owned());
     }
-    step.differences.extend(undone.conflict());
+    if live.uid() != step.uid() && step.replacement.is_none() {
+        step.remarks.push("it was created again".to_owned());
+    }
+    step.mismatch = undone.conflict();
+    step.later_fields = verify::later_fields(&step.former, &undone.object);
+
     let fields = changed_fields(live, &undone.object, !step.former.is("Secret"));
     if fields.is_empty() {
-        step.action = Action::Untouched;
+        step.action = Action::SetBack(undone_edits.to_vec());
         return Ok(());
     }
     step.remarks.insert(0, fields);
@@ -42,7 +43,7 @@ pub(super) async fn plan(
                 .push("its dry run has checked nothing, because it was written at that moment".to_owned());
         }
         (Some(error), _) if !target.args.apply => {
-            step.differences.push(format!("the server rejects it: {error}"))
+            step.mismatch = Some(format!("the server rejects it: {error}"));
         }
         _ => {}
     }
@@ -50,17 +51,12 @@ pub(super) async fn plan(
 }
 
 async fn plan_for_missing_object(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
-    let reason = match &step.replacement {
-        // An earlier run was interrupted between its deletion and its create.
-        Some(Replacement { obstacle: None, .. }) => return plan_former_object(target, step).await,
-        Some(Replacement { last_revision, .. }) => {
-            format!(
-                "it was deleted since; `pintle undelete` with --at revision={last_revision} brings it back"
-            )
-        }
-        None => "somebody else has deleted it since; undelete it, and run this command again".to_owned(),
-    };
-    Err(StepError::Refused(reason))
+    // Without an obstacle, nobody else has deleted it. So an earlier run was interrupted between its deletion and its create.
+    let is_interrupted = step.replacement.as_ref().is_some_and(|replacement| replacement.obstacle.is_none());
+    if is_interrupted || target.args.choices.overwrite {
+        return plan_former_object(target, step).await;
+    }
+    Err(StepError::Refused("somebody has deleted it since; --overwrite creates the former object".to_owned()))
 }
 
 /// Only an object that the undone changes have created is deleted for this, and only if the server accepts the former one.
@@ -73,13 +69,11 @@ async fn plan_replacement(
         Err(StepError::Refused(format!("it was replaced, and no update can undo that; {reason}")))
     };
     if let Some(obstacle) = &replacement.obstacle {
-        return refused(&format!(
-            "{obstacle}; `pintle undelete` finds the former object with --at revision={}",
-            replacement.last_revision
-        ));
+        return refused(obstacle);
     }
-    if step.live.as_ref().is_some_and(|live| live.uid() != replacement.uid) {
-        return refused("somebody else has replaced it again");
+    if step.live.as_ref().is_some_and(|live| live.uid() != replacement.uid) && !target.args.choices.overwrite
+    {
+        return refused("somebody else has replaced it again; --overwrite replaces that object too");
     }
 
     step.displaced = step.live.take();
@@ -94,5 +88,7 @@ async fn plan_former_object(target: Target<'_>, step: &mut Step) -> Result<(), S
     step.action = Action::Create;
     // They were those of an update.
     step.differences.clear();
+    step.mismatch = None;
+    step.later_fields = None;
     plan_creation(target, step, &[]).await
 }

@@ -1,23 +1,24 @@
 //! `pintle revert`: undoes the edits and deletions of an object, in a namespace, or by one user since a moment.
 
+mod dependents;
 mod losses;
 mod offspring;
 mod releases;
 mod selection;
 mod steps;
 
-use super::helm::{Record, UNSEEN_OBJECTS};
-use super::removals::{changes_while_collected, read_changes};
-use super::step::Step;
-use super::{Origin, UndoArgs, Work, caller};
+use super::helm::{Record, Release, UNSEEN_OBJECTS};
+use super::removals::read_changes;
+use super::step::{Former, Step};
+use super::{Findings, UndoArgs, Work, caller, missing, refusals, rules};
 use crate::history_client::{
-    HistoryClient, NamedObject, Needs, Notes, Parameters, SourceArgs, parse_when, since,
+    HistoryClient, Moment, NamedObject, Needs, Notes, Parameters, SourceArgs, since,
 };
 use clap::{ArgGroup, Args};
 use pintle_command::failure::Failure;
 use pintle_command::runtime;
 use pintle_meta::Object;
-use pintle_reports::history::{ChangesReport, ObjectChange, When};
+use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange, When};
 use selection::{Role, Selection};
 use std::collections::HashSet;
 use tokio::runtime::Builder;
@@ -32,10 +33,10 @@ Examples:
   pintle revert namespace/shop --since 2h --save-plan plan.json
   pintle revert --plan plan.json --apply
 
-Without --apply, it only prints a plan. It never overwrites a later change by
-somebody else. Without --delete-created, it deletes only Helm's records of the
-undone upgrades. It succeeds only if it has read all objects back and found them
-as they were.
+Without --apply, it only prints a plan. Without --overwrite, it keeps each later
+change by somebody else. Without --delete-created, it deletes only Helm's records
+of the undone upgrades. It writes nothing if history has a gap in the period. It
+succeeds only if it has read all selected objects back and found them as they were.
 A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
@@ -51,12 +52,12 @@ pub struct RevertArgs {
     #[arg(short = 'A', long, conflicts_with_all = ["object", "namespace"])]
     all_namespaces: bool,
     /// Undo the changes after this moment: 20m, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812
-    #[arg(long, visible_alias = "to", alias = "at", value_name = "TIME", value_parser = parse_when)]
+    #[arg(long, visible_alias = "to", alias = "at", value_name = "TIME", value_parser = Moment::parse)]
     #[arg(required_unless_present = "plan")]
-    since: Option<When>,
+    since: Option<Moment>,
     /// Keep the changes after this moment
-    #[arg(long, value_name = "TIME", value_parser = parse_when)]
-    until: Option<When>,
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
+    until: Option<Moment>,
     /// Undo only the changes of this user, as `pintle history` names it; may be repeated
     #[arg(long, value_name = "NAME")]
     user: Vec<String>,
@@ -88,62 +89,121 @@ async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
     if let Some(path) = &args.undo.plan {
         return super::run_file(path, &args.source, &args.undo).await;
     }
-    let start = args.since.expect("clap requires it without --plan");
-    check_period(start, args.until)?;
 
     let mut notes = Notes::default();
     let client = HistoryClient::connect(&args.source, Needs::Cluster, &mut notes).await?;
+    let start = client.resolve(args.since.as_ref().expect("clap requires it without --plan"))?;
+    let until = args.until.as_ref().map(|until| client.resolve(until)).transpose()?;
+    check_period(start, until)?;
+    if args.undo.apply || args.undo.save_plan.is_some() {
+        args.since.iter().chain(&args.until).try_for_each(|moment| client.check_for_writing(moment))?;
+    }
+
     let scope = Scope::of(&client, args)?;
-    if let Some(until @ When::Time(_)) = args.until {
+    if let Some(until @ When::Time(_)) = until {
         check_time(&client, &scope, until).await?;
     }
-    let mut changes = scope.read(&client, start, &mut notes).await?;
-
-    let selection = Selection { args, scope: &scope, caller: caller(&client, &args.undo).await };
-    if matches!(scope, Scope::Namespace(_)) {
-        add_changes_of_releases(&client, &selection, &mut changes, &mut notes).await?;
-    }
+    let selection =
+        Selection { args, scope: &scope, start, until, caller: caller(&client, &args.undo).await };
+    let changes = read(&client, &selection, &mut notes).await?;
     let roles = selection.roles(&changes, &mut notes)?;
-    let steps = steps::make(&changes, &roles, &scope, args, &mut notes)?;
+    let steps = steps::make(&changes, &roles, &selection, &mut notes)?;
+    notes.add_page(Vec::from_iter(note_on_other_changes(&changes, &roles, &scope)), false);
 
-    let until = args.until.map(|until| format!(" until {until}")).unwrap_or_default();
-    let work = Work {
-        heading: format!("The changes since {start}{until}:"),
-        unreadable: unreadable(&changes, &roles, &steps),
-        steps,
-        notes,
-        has_secrets: true,
-    };
-    let origin = Origin::History {
+    let mut removed = missing::older_removed_by(&changes)?;
+    let places: HashSet<&str> = steps.iter().map(|step| step.former.place()).collect();
+    removed.retain(|removed| {
+        scope.is_near(removed.former.object.namespace()) || places.contains(removed.former.place())
+    });
+    let (dependents, protected) = dependents::of(&changes, &roles)?;
+    let findings = Findings {
         fixed_flags: fixed_period(&changes, &roles),
-        objection: selection.objection(&changes, &roles),
+        refusal: refusal_for_gap(&notes, until).or_else(|| selection.objection(&changes, &roles)),
+        removed,
+        dependents: (!notes.is_restricted && changes.iter().all(|change| change.problem.is_none()))
+            .then_some(dependents),
     };
-    super::run(&client, &args.undo, work, origin).await
+
+    let until = until.map(|until| format!(" until {until}")).unwrap_or_default();
+    let heading = format!("The changes since {start}{until}:");
+    let unreadable = unreadable(&changes, &roles, &steps);
+    super::run(
+        &client,
+        &args.undo,
+        Work { heading, steps, unreadable, protected, notes, ..Work::default() },
+        findings,
+    )
+    .await
 }
 
-/// A chart may have objects anywhere. So if a run of Helm is selected, this adds the changes of the whole cluster since.
-async fn add_changes_of_releases(
+/// The changes in the scope, and those that may belong to them. Oldest first. Only keys with a change can differ from their stored
+/// versions, so the size of the cluster does not matter.
+async fn read(
     client: &HistoryClient,
     selection: &Selection<'_>,
-    changes: &mut Vec<ObjectChange>,
     notes: &mut Notes,
-) -> Result<(), Failure> {
-    let roles = selection.roles(changes, &mut Notes::default())?;
-    let first = changes
-        .iter()
-        .zip(roles)
-        .find(|(change, role)| *role == Role::Selected && Record::of_change(change).is_some());
-    let Some((first, _)) = first else { return Ok(()) };
-
-    let parameters = vec![("allNamespaces", "true".to_owned()), since(When::Revision(first.revision))];
-    let mut of_cluster = Notes::default();
-    let (elsewhere, _) = read_changes(client, parameters, true, &mut of_cluster, |_| false).await?;
-    if of_cluster.is_incomplete {
-        notes.add([UNSEEN_OBJECTS.to_owned()], true);
+) -> Result<Vec<ObjectChange>, Failure> {
+    let Selection { scope, start, .. } = *selection;
+    let mut changes = read_changes(client, scope.parameters(start), notes, |_| false).await?;
+    if matches!(scope, Scope::Cluster) {
+        return Ok(changes);
     }
-    changes.extend(elsewhere);
-    sort_without_duplicates(changes);
-    Ok(())
+
+    // The dependents of a cluster-scoped object may be anywhere, and so may the records and objects of a Helm release.
+    let mut has_dependents = false;
+    let mut has_record = false;
+    let mut may_have_release = false;
+    let roles = selection.roles(&changes, &mut Notes::default())?;
+    for (change, _) in changes.iter().zip(roles).filter(|(_, role)| *role == Role::Selected) {
+        has_dependents |= change.namespace.is_empty() && change.action != ChangeAction::Changed;
+        if matches!(scope, Scope::Namespace(_))
+            && !rules::is_by_hand(change.managers.iter().map(String::as_str))
+        {
+            has_record |= Record::of_change(change).is_some();
+            may_have_release = may_have_release || Release::of_change(change)?.is_some();
+        }
+    }
+    if !has_dependents && !may_have_release {
+        return Ok(changes);
+    }
+
+    let mut of_cluster = Notes::default();
+    changes.extend(read_changes(client, Scope::Cluster.parameters(start), &mut of_cluster, |_| false).await?);
+    sort_without_duplicates(&mut changes);
+    if has_dependents {
+        notes.add_page(of_cluster.sentences, of_cluster.is_incomplete);
+    } else if has_record && of_cluster.is_incomplete && of_cluster.gaps.is_empty() {
+        notes.add_omission(UNSEEN_OBJECTS);
+    }
+    Ok(changes)
+}
+
+fn refusal_for_gap(notes: &Notes, until: Option<When>) -> Option<Failure> {
+    let gap = refusals::last_gap(notes, until)?;
+    let help = match gap.ends_at {
+        Some(revision) => format!(
+            "history begins after the gap; if the objects were still right then, pass --since revision={revision}"
+        ),
+        None => "let the archive catch up, or end the period before the gap with --until".to_owned(),
+    };
+    Some(refusals::for_gap(gap, &help))
+}
+
+/// Counts the objects near the scope that others have created or edited, and that have no selected change.
+fn note_on_other_changes(changes: &[ObjectChange], roles: &[Role], scope: &Scope) -> Option<String> {
+    let with_role = |wanted: Role| {
+        changes.iter().zip(roles).filter(move |(_, role)| **role == wanted).map(|(change, _)| change)
+    };
+    let selected: HashSet<_> = with_role(Role::Selected).map(ObjectChange::key).collect();
+    let others =
+        with_role(Role::Foreign).filter(|change| !change.is_removal() && scope.is_near(&change.namespace));
+    let others: HashSet<_> = others.map(ObjectChange::key).filter(|key| !selected.contains(key)).collect();
+    (!others.is_empty()).then(|| {
+        format!(
+            "The changes of {} other objects in that time are not selected, and stay as they are.",
+            others.len()
+        )
+    })
 }
 
 fn sort_without_duplicates(changes: &mut Vec<ObjectChange>) {
@@ -153,7 +213,8 @@ fn sort_without_duplicates(changes: &mut Vec<ObjectChange>) {
 
 /// `--since 1h` moves on while somebody reads the plan, and the user may make further changes.
 fn fixed_period(changes: &[ObjectChange], roles: &[Role]) -> Option<String> {
-    let first = &changes[roles.iter().position(|role| *role == Role::Selected)?];
+    // The deletion that has caused the first selected change may be outside of the scope.
+    let first = changes.first()?;
     let last = &changes[roles.iter().rposition(|role| *role == Role::Selected)?];
     Some(format!("--since revision={} --until revision={}", first.revision - 1, last.revision))
 }
@@ -182,9 +243,7 @@ async fn check_time(client: &HistoryClient, scope: &Scope, time: When) -> Result
 /// Nothing shows whose dependents these were.
 fn unreadable(changes: &[ObjectChange], roles: &[Role], steps: &[Step]) -> Vec<String> {
     let restored = steps.iter().filter(|step| step.is_restored()).map(|step| &step.former);
-    let namespaces: HashSet<&str> = restored
-        .map(|former| if former.is("Namespace") { former.object.name() } else { former.object.namespace() })
-        .collect();
+    let namespaces: HashSet<&str> = restored.map(Former::place).collect();
 
     let matters = |(change, role): &(&ObjectChange, &Role)| match role {
         Role::Selected => true,
@@ -235,42 +294,26 @@ impl Scope {
         }
     }
 
+    /// Whether the objects of a namespace are read with the scope. Cluster-scoped ones always are.
+    fn is_near(&self, namespace: &str) -> bool {
+        namespace.is_empty() || self.namespace().is_none_or(|own| own == namespace)
+    }
+
+    /// `None` for the whole cluster, and empty for a cluster-scoped object.
+    fn namespace(&self) -> Option<&str> {
+        match self {
+            Scope::Cluster => None,
+            Scope::Namespace(name) => Some(name),
+            Scope::Object(named) => Some(&named.namespace),
+        }
+    }
+
     fn parameters(&self, start: When) -> Parameters {
-        let everywhere = ("allNamespaces", "true".to_owned());
-        let mut parameters = match self {
-            Scope::Cluster => vec![everywhere],
-            Scope::Namespace(name) => vec![("namespace", name.clone())],
-            Scope::Object(named) if named.namespace.is_empty() => {
-                vec![everywhere, ("resource", named.resource.clone())]
-            }
-            Scope::Object(named) => vec![("namespace", named.namespace.clone())],
+        let mut parameters = match self.namespace() {
+            None => vec![("allNamespaces", "true".to_owned())],
+            Some(name) => vec![("namespace", name.to_owned()), ("clusterScoped", "true".to_owned())],
         };
         parameters.push(since(start));
         parameters
-    }
-
-    /// The changes in the scope, and those among which the dependents of its deleted objects are. Oldest first.
-    async fn read(
-        &self,
-        client: &HistoryClient,
-        start: When,
-        notes: &mut Notes,
-    ) -> Result<Vec<ObjectChange>, Failure> {
-        // Even a plan needs the values of Secrets, to compare them. It never prints them.
-        let (mut changes, _) = read_changes(client, self.parameters(start), true, notes, |_| false).await?;
-        if matches!(self, Scope::Cluster) {
-            return Ok(changes);
-        }
-
-        let is_deletion = |change: &&ObjectChange| {
-            change.is_removal() && change.namespace.is_empty() && self.contains(change)
-        };
-        let begun = changes.iter().find(is_deletion).map(|change| change.revision);
-        let gone = changes.iter().rfind(is_deletion).map(|change| change.time);
-        if let (Some(begun), Some(gone)) = (begun, gone) {
-            changes.extend(changes_while_collected(client, begun - 1, gone, true, notes).await?);
-            sort_without_duplicates(&mut changes);
-        }
-        Ok(changes)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{RevertArgs, Scope, releases};
 use crate::history_client::Notes;
-use crate::undo::removals::{Removal, former_of};
+use crate::undo::removals::{Removal, caused_by, former_of, is_replacing, removals_in};
 use crate::undo::{helm, is_own_manager, rules};
 use pintle_command::failure::Failure;
 use pintle_command::terminal::printable;
@@ -23,6 +23,8 @@ pub(super) enum Role {
 pub(super) struct Selection<'a> {
     pub(super) args: &'a RevertArgs,
     pub(super) scope: &'a Scope,
+    pub(super) start: When,
+    pub(super) until: Option<When>,
     /// The user who runs the command, if the server has said so.
     pub(super) caller: Option<String>,
 }
@@ -39,7 +41,7 @@ impl Selection<'_> {
             let is_named = is_wanted && matches!(self.scope, Scope::Object(_)) && change.is_removal();
             let is_routine = !is_named && is_routine(change)?;
 
-            let role = if self.is_own(change, removed.contains(&change.key())) || is_routine {
+            let role = if self.is_own(change, removed.contains(&change.key()))? || is_routine {
                 Role::Incidental
             } else if is_wanted && self.matches_flags(change) {
                 Role::Selected
@@ -56,6 +58,9 @@ impl Selection<'_> {
             routine_deletions += usize::from(is_wanted && is_routine && change.is_removal());
         }
 
+        if !matches!(self.scope, Scope::Cluster) {
+            self.select_consequences(changes, &mut roles)?;
+        }
         if !matches!(self.scope, Scope::Object(_)) {
             releases::select_whole(changes, &mut roles, |change| self.is_early_enough(change))?;
         }
@@ -67,24 +72,44 @@ impl Selection<'_> {
                 "{unattributed} of the changes have no known user, and are not undone. kube-apiserver records no users, \
                  and no field manager for some edits; --all-users selects them."
             );
-            notes.add([note], true);
+            notes.add_omission(note);
         }
         if routine_deletions > 0 {
             let note = "What controllers delete every day, such as Pods, Nodes and VolumeAttachments, comes back only \
                         with its owner, or if you name it.";
-            notes.add([note.to_owned()], false);
+            notes.add_remark(note);
         }
         Ok(roles)
     }
 
+    /// The scope only says which objects are set back. So an object in it that went with one outside of it, as a Secret with its
+    /// namespace, is selected if the flags select that deletion.
+    fn select_consequences(&self, changes: &[ObjectChange], roles: &mut [Role]) -> Result<(), Failure> {
+        let (indexes, removals): (Vec<usize>, Vec<Removal>) = removals_in(changes)?.into_iter().unzip();
+        let is_cause = |position: &usize| {
+            let change = &changes[indexes[*position]];
+            roles[indexes[*position]] == Role::Foreign
+                && self.is_early_enough(change)
+                && self.matches_flags(change)
+        };
+        let causes = (0..removals.len()).filter(is_cause).collect();
+
+        for (index, is_caused) in indexes.iter().zip(caused_by(&removals, causes)) {
+            if is_caused && roles[*index] == Role::Incidental && self.scope.contains(&changes[*index]) {
+                roles[*index] = Role::Selected;
+            }
+        }
+        Ok(())
+    }
+
     /// Whether the flags might select the change if its user were known.
-    fn may_be_wanted(&self, change: &ObjectChange) -> bool {
+    pub(super) fn may_be_wanted(&self, change: &ObjectChange) -> bool {
         let may_match = !self.args.user.is_empty() || change.managers.is_empty();
         self.scope.contains(change) && self.is_early_enough(change) && change.author.is_none() && may_match
     }
 
     fn is_early_enough(&self, change: &ObjectChange) -> bool {
-        match self.args.until {
+        match self.until {
             Some(When::Time(until)) => change.just_before < until,
             Some(When::Revision(until)) => change.revision <= until,
             None => true,
@@ -107,26 +132,28 @@ impl Selection<'_> {
 
     /// A second run must not undo the first one. Any client can choose the name of a field manager, so the user must
     /// match, too. An object without any field gets no manager, so its return after a deletion counts as well.
-    fn is_own(&self, change: &ObjectChange, was_removed: bool) -> bool {
+    fn is_own(&self, change: &ObjectChange, was_removed: bool) -> Result<bool, Failure> {
         let is_of_earlier_run =
             |manager: &String| is_own_manager(manager) && !self.args.field_manager.contains(manager);
         let is_by_caller =
             change.author.as_ref().is_none_or(|author| Some(&author.user) == self.caller.as_ref());
         let is_back_without_fields =
             was_removed && change.action == ChangeAction::Created && change.managers.is_empty();
-        is_by_caller && (is_back_without_fields || change.managers.iter().any(is_of_earlier_run))
+        Ok(is_by_caller
+            && (is_back_without_fields
+                || change.managers.iter().any(is_of_earlier_run)
+                || is_replacing(change)?))
     }
 
     /// Without a named user, one person's repair must not be undone together with another one's mistake. A name that
     /// selects nothing is probably mistyped.
     pub(super) fn objection(&self, changes: &[ObjectChange], roles: &[Role]) -> Option<Failure> {
-        let flags_for = |wanted: Role| -> Vec<String> {
-            let with_role = changes.iter().zip(roles).filter(|(_, role)| **role == wanted);
-            Vec::from_iter(with_role.filter_map(|(change, _)| flag_for(change)).collect::<BTreeSet<_>>())
-        };
-
         let Some(first) = roles.iter().position(|role| *role == Role::Selected) else {
-            let others = flags_for(Role::Foreign);
+            let in_scope = changes
+                .iter()
+                .zip(roles)
+                .filter(|(change, role)| **role == Role::Foreign && self.scope.contains(change));
+            let others = flags_for(in_scope.map(|(change, _)| change));
             let mut help = "check the names and --since with `pintle history`".to_owned();
             if !others.is_empty() {
                 help += &format!("; that time has changes of {}", others.join(", "));
@@ -136,17 +163,14 @@ impl Selection<'_> {
 
         // History begins too early rather than too late, for example with all changes before a server's start.
         let first = &changes[first];
-        if !first.is_time_exact
-            && matches!(self.args.since, Some(When::Time(since)) if first.earliest < since)
-        {
-            let help = format!(
-                "choose a revision with `pintle history`; --since revision={} undoes all of these changes",
-                first.revision - 1
-            );
-            return Some(Failure::with_help("the first of these changes may be older than --since", &help));
+        if !first.is_time_exact && matches!(self.start, When::Time(since) if first.earliest < since) {
+            let help = "find the first change of the incident with `pintle history`, and pass the revision before it, in the \
+                        form --since revision=N";
+            return Some(Failure::with_help("the first of these changes may be older than --since", help));
         }
 
-        let flags = flags_for(Role::Selected);
+        let selected = changes.iter().zip(roles).filter(|(_, role)| **role == Role::Selected);
+        let flags = flags_for(selected.map(|(change, _)| change).filter(|change| !change.is_by_controller));
         let has_choice =
             self.args.all_users || !self.args.user.is_empty() || !self.args.field_manager.is_empty();
         let help = format!("choose with {}, or pass --all-users", flags.join(" or "));
@@ -173,11 +197,15 @@ fn is_routine(change: &ObjectChange) -> Result<bool, Failure> {
     Ok(match (change.action, before, after) {
         (ChangeAction::Created, _, Some(created)) => rules::is_plain_default_account(&created.object),
         (_, Some(before), Some(after)) => {
-            let [earlier, later] = rules::comparable(&before, &after.object);
+            let [earlier, later] = rules::comparable_without_additions(&before, &after.object);
             earlier == later || rules::is_terminating(&before.object) || rules::is_made_by_controller(&before)
         }
         _ => false,
     })
+}
+
+fn flags_for<'a>(changes: impl Iterator<Item = &'a ObjectChange>) -> Vec<String> {
+    Vec::from_iter(changes.filter_map(flag_for).collect::<BTreeSet<_>>())
 }
 
 /// The flag that selects the changes of the same user or field manager; `None` if neither is known.

@@ -3,13 +3,13 @@
 
 use super::offspring::Offspring;
 use super::releases::Releases;
-use super::selection::Role;
+use super::selection::{Role, Selection};
 use super::{RevertArgs, Scope, losses};
 use crate::history_client::Notes;
-use crate::undo::edits::{self, Edit};
+use crate::undo::edits::{self, Conflicts, Edit};
 use crate::undo::removals::{Removal, caused_by, former_of, removals_in};
 use crate::undo::step::{Action, Former, Replacement, Step};
-use crate::undo::{managers, rules};
+use crate::undo::{managers, rules, verify};
 use pintle_command::failure::Failure;
 use pintle_meta::{Object, ObjectMut, Value};
 use pintle_reports::history::{ChangeAction, ObjectChange};
@@ -33,10 +33,10 @@ type Events<'a> = Vec<(&'a ObjectChange, Event)>;
 pub(super) fn make(
     changes: &[ObjectChange],
     roles: &[Role],
-    scope: &Scope,
-    args: &RevertArgs,
+    selection: &Selection<'_>,
     notes: &mut Notes,
 ) -> Result<Vec<Step>, Failure> {
+    let Selection { args, scope, .. } = *selection;
     let with_role = |wanted: Role| {
         changes.iter().zip(roles).filter(move |(_, role)| **role == wanted).map(|(change, _)| change)
     };
@@ -65,29 +65,29 @@ pub(super) fn make(
     let is_caused_by_others = caused_by(&removals, foreign_roots.collect());
 
     let offspring = Offspring::of(changes, roles)?;
-    notes.add(offspring.notes_on_leftovers(&removals), false);
+    notes.add_page(offspring.notes_on_leftovers(&removals), false);
 
     let mut undone_removals = HashSet::new();
     let mut deleted_by_others = HashSet::new();
-    let mut recreated_namespaces = HashMap::new();
+    let mut deleted_without_cause = HashMap::new();
     for (position, mut removal) in removals.into_iter().enumerate() {
         let change = &changes[indexes[position]];
         if is_caused[position] {
             undone_removals.insert(removal.former.object.uid().to_owned());
             offspring.release(&mut removal.former.object);
             by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
-        } else if is_caused_by_others[position] && removal.replaced_at == u64::MAX {
-            deleted_by_others.insert(change.key());
-        } else if removal.former.is("Namespace") && removal.replaced_at != u64::MAX {
-            recreated_namespaces.insert(removal.former.object.name().to_owned(), removal.replaced_at);
+        } else if is_caused_by_others[position] {
+            deleted_by_others.extend((removal.replaced_at == u64::MAX).then(|| change.key()));
+        } else if !rules::is_routinely_deleted(&removal.former) {
+            deleted_without_cause.entry(change.key()).or_insert(change.revision);
         }
     }
 
     add_edits_of_others(&mut by_object, with_role(Role::Foreign))?;
     let releases =
-        if matches!(scope, Scope::Object(_)) { Releases::default() } else { Releases::of(changes, roles) };
+        if matches!(scope, Scope::Object(_)) { Releases::default() } else { Releases::of(changes, roles)? };
     let last_foreign: HashMap<_, _> = with_role(Role::Foreign).map(|change| (change.key(), change)).collect();
-    let guardians = if args.delete_created { guardians(changes, roles)? } else { HashSet::new() };
+    let unknown = first_unknown_changes(changes, roles, selection);
     let mut steps = Vec::new();
     for (key, mut events) in by_object {
         events.sort_by_key(|(change, _)| change.revision);
@@ -107,35 +107,29 @@ pub(super) fn make(
             step.differences.push("it came back, and somebody else has deleted it since".to_owned());
         }
 
-        // Such a namespace has no step of its own, so the plan would not notice that it may have another tenant.
-        let recreated_at = recreated_namespaces.get(&first.namespace);
-        let is_from_former_namespace = recreated_at.is_some_and(|revision| first.revision < *revision);
-        let has_consent = args.undo.choices.into_recreated_namespace || matches!(scope, Scope::Object(_));
-        if matches!(step.action, Action::Create | Action::Update(_))
-            && is_from_former_namespace
-            && !has_consent
-        {
+        // The version before the first known change would be one from within the incident.
+        let hides_first_version =
+            |change: &&&ObjectChange| change.revision < first.revision || change.problem.is_some();
+        if let Some(change) = unknown.get(&key).filter(hides_first_version) {
             step.action = Action::Skip;
-            let reason = "its namespace was created again; --into-recreated-namespace puts it there";
-            step.differences.push(reason.to_owned());
+            step.differences.push(match change.problem {
+                Some(_) => "one of its changes can't be read, so its former state is unknown".to_owned(),
+                None => "an earlier change has no known user, so its former state is unknown; --all-users selects that too"
+                    .to_owned(),
+            });
         }
 
-        // For a single cluster-scoped object, the changes of its dependents were not read.
-        let has_unknown_dependents = step.is_named && first.namespace.is_empty();
-        let new_uid = step.replacement.as_ref().map_or(step.uid(), |replacement| &replacement.uid);
-        let may_hold_data =
-            guardians.contains(new_uid) || rules::holds_data(&step.former) || has_unknown_dependents;
-        let obstacle = obstacle_to_deletion(&step, may_hold_data);
-
+        let had_predecessor =
+            deleted_without_cause.get(&key).is_some_and(|revision| *revision < first.revision);
+        let obstacle = obstacle_to_deletion(&step, had_predecessor, args);
         releases.decide(&mut step);
         if matches!(step.action, Action::Keep) {
             decide_on_new_object(&mut step, args, obstacle);
         } else if let Some(replacement) = &mut step.replacement {
-            let consent = (!args.delete_created)
+            let consent = (!args.delete_created && !args.undo.choices.overwrite)
                 .then(|| "--delete-created deletes the new object, and creates the former one".to_owned());
             replacement.obstacle =
                 obstacle.map(|reason| format!("the new object stays, because {reason}")).or(consent);
-            replacement.last_revision = first.revision - 1;
         }
         releases.name_disagreement(&mut step);
         steps.push(step);
@@ -212,43 +206,33 @@ impl ScaleDown {
     }
 }
 
-/// UIDs of the objects whose deletion would let the garbage collector delete data, an older object, or somebody else's.
-fn guardians(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>, Failure> {
-    let mut owners: HashMap<String, Vec<String>> = HashMap::new();
-    let mut new = HashSet::new();
-    let mut pending = Vec::new();
-
+/// For each object, a selected change that can't be read, or else the first change that may be selected, but has no known user.
+fn first_unknown_changes<'a>(
+    changes: &'a [ObjectChange],
+    roles: &[Role],
+    selection: &Selection<'_>,
+) -> HashMap<(&'a str, &'a str), &'a ObjectChange> {
+    let mut unknown = HashMap::new();
     for (change, role) in changes.iter().zip(roles) {
-        let Some(former) = former_of(change, change.after.as_deref())? else { continue };
-        let uid = former.object.uid().to_owned();
-        // An operator makes objects for their controlling owner, and runs as a ServiceAccount.
-        let is_by_person = change.author.as_ref().is_some_and(|author| !author.user.starts_with("system:"));
-        let is_of_others = *role == Role::Foreign && (is_by_person || former.controller().is_none());
-        if change.action == ChangeAction::Created && !is_of_others {
-            new.insert(uid.clone());
+        if *role == Role::Selected && change.problem.is_some() {
+            unknown.insert(change.key(), change);
+        } else if *role == Role::Foreign && selection.may_be_wanted(change) {
+            unknown.entry(change.key()).or_insert(change);
         }
-        if !new.contains(&uid) || rules::holds_data(&former) {
-            pending.push(uid.clone());
-        }
-
-        let references = former.object.owner_references().iter();
-        owners.insert(uid, references.map(|owner| owner.text_at(&["uid"]).to_owned()).collect());
     }
-
-    let mut guardians = HashSet::new();
-    while let Some(uid) = pending.pop() {
-        pending.extend(owners.remove(&uid).unwrap_or_default());
-        guardians.insert(uid);
-    }
-    Ok(guardians)
+    unknown
 }
 
-/// Why an object that the undone changes have created must not be deleted.
-fn obstacle_to_deletion(step: &Step, may_hold_data: bool) -> Option<&'static str> {
-    if may_hold_data {
-        Some("data or older objects may go with it, or those of other users")
+/// Why an object that the undone changes have created must not be deleted. The plan also checks what would go with it.
+fn obstacle_to_deletion(step: &Step, had_predecessor: bool, args: &RevertArgs) -> Option<&'static str> {
+    // A replacement brings the former object back, so --overwrite covers it. It does not cover a mere deletion.
+    let is_overwritten = args.undo.choices.overwrite && step.replacement.is_some();
+    if rules::holds_data(&step.former) {
+        Some("data may go with it")
+    } else if had_predecessor && step.is_new() {
+        Some("it has taken the place of an object that a controller has deleted, for an unknown reason")
     } else {
-        step.is_changed_by_others.then_some("somebody else has changed it since")
+        (step.is_changed_by_others && !is_overwritten).then_some("somebody else has changed it since")
     }
 }
 
@@ -271,7 +255,7 @@ fn step_for(events: Events<'_>, foreign: Option<&ObjectChange>, args: &RevertArg
 
     let mut step = None;
     for (_, event) in events {
-        step = follow(step, event, foreign.is_some());
+        step = follow(step, event, foreign.is_some(), args.undo.choices.conflicts());
     }
     let mut step = step?;
     step.undone_managers = managers;
@@ -280,7 +264,7 @@ fn step_for(events: Events<'_>, foreign: Option<&ObjectChange>, args: &RevertArg
     if !authors.is_empty() && args.user.len() != 1 {
         step.remarks.push(format!("by {}", Vec::from_iter(authors).join(", ")));
     }
-    if let Some(change) = foreign {
+    if let Some(change) = foreign.filter(|_| !args.undo.choices.overwrite) {
         let name = name_of(change).unwrap_or_else(|| "somebody else".to_owned());
         step.remarks.push(format!("the later change by {name} is kept"));
     }
@@ -293,7 +277,12 @@ fn name_of(change: &ObjectChange) -> Option<String> {
 }
 
 /// The step that undoes the events of `step`, and then one more. `None` if the object neither existed nor exists.
-fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Option<Step> {
+fn follow(
+    step: Option<Step>,
+    event: Event,
+    is_changed_by_others: bool,
+    conflicts: Conflicts,
+) -> Option<Step> {
     let Some(mut step) = step else {
         return Some(match event {
             Event::Created(former) => Step::new(former, Action::Keep),
@@ -311,20 +300,31 @@ fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Optio
             let entries = managers::with_edit(&step.former.object, &before, &after);
             step.former.object.set_meta("managedFields", entries);
         }
+        // The object that had taken its place has gone again.
+        (Action::Update(_), Event::Removed(_)) if step.replacement.is_some() && !is_changed_by_others => {
+            step = Step::new(step.former, Action::Create);
+        }
         (Action::Update(edits), Event::Removed(mut former)) => {
-            let undone = edits::undo(edits, &former.object);
+            let undone = edits::undo(edits, &former.object, conflicts);
             step.differences.extend(undone.conflict());
             former.object = undone.object;
             // With the managers of the undone edits, the next apply would conflict, or keep fields that it has dropped.
             let entries = step.former.object.meta_list("managedFields").iter().cloned();
             former.object.set_meta("managedFields", Value::from_iter(entries));
-            step.former = former;
+            step.remarks.extend(
+                verify::later_fields(&step.former, &former.object)
+                    .map(|fields| format!("since then: {fields}")),
+            );
+            // The values of the edits are from the first version, which may have been in an earlier namespace.
+            step.former = Former { namespace: step.former.namespace.take(), ..former };
             step.action = Action::Create;
         }
         (Action::Create, Event::Created(created)) => undo_replacement(&mut step, &created),
-        // Somebody else has created it again, and that is the version to keep.
-        (Action::Create, later @ (Event::Removed(_) | Event::Edited(..))) if is_changed_by_others => {
-            return follow(None, later, true);
+        (Action::Create, Event::Removed(later)) if is_changed_by_others && conflicts == Conflicts::Keep => {
+            let lost = verify::later_fields(&step.former, &later.object);
+            step.differences.extend(lost.map(|fields| {
+                format!("somebody else had created it again in between, and that version does not come back: {fields}")
+            }));
         }
         // The later events are those of an object that is new anyway.
         _ => {}
@@ -334,7 +334,7 @@ fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Optio
 
 /// A deletion and a creation, as by `kubectl replace --force`, are undone like an edit.
 fn undo_replacement(step: &mut Step, created: &Former) {
-    step.replacement = Some(Replacement { uid: created.object.uid().to_owned(), ..Replacement::default() });
+    step.replacement = Some(Replacement { uid: created.object.uid().to_owned(), obstacle: None });
     let mut before = step.former.object.clone();
     step.differences.extend(rules::lasting_difference(&step.former));
     if step.former.is_custom && !before["status"].is_empty() {

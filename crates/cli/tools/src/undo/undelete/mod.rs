@@ -1,22 +1,27 @@
 //! `pintle undelete`: brings back a deleted object, and all that went with it.
 
+mod snapshot;
 mod surroundings;
 
-use super::removals::{Removal, caused_by, changes_while_collected, parse_object, removals_in};
+use super::missing::{self, Removed};
+use super::removals::{Removal, add_gaps, caused_by, parse_object, read_changes, removals_in};
 use super::step::{Action, Former, Step};
-use super::{Origin, UndoArgs, Work};
-use crate::history_client::{HistoryClient, NamedObject, Needs, Notes, SourceArgs, at, parse_when, since};
+use super::{Findings, UndoArgs, Work, refusals};
+use crate::history_client::{
+    ARCHIVE_HEADING, HistoryClient, Moment, NamedObject, Needs, Notes, STORED_OBJECTS, SourceArgs, at, since,
+};
 use crate::manifests::{self, Manifest};
 use clap::Args;
 use pintle_archive::Timestamp;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
 use pintle_meta::Object;
-use pintle_reports::history::{ChangeAction, ChangesReport, DeletedReport, ObjectChange, When};
+use pintle_reports::history::{ChangeAction, DeletedReport, ObjectChange, When};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::PathBuf;
 use surroundings::Surroundings;
-use tokio::runtime::Builder;
+
+const WITHOUT_NOISE: &str = "Leases and Events are not brought back.";
 
 /// After the help text.
 pub const EXAMPLES: &str = "\
@@ -28,12 +33,13 @@ Examples:
   pintle undelete crd/backups.example.com --apply
   pintle undelete namespace/shop --at 20m
   pintle undelete namespace/shop --archive s3://backups/prod
+  pintle undelete namespace/shop --from etcd-snapshot.db --apply
 
-Without --apply, it only prints a plan. It overwrites nobody's object, so it is
-safe to run again. It succeeds only if it has read all objects back and found
-them as they were. It does not bring back the data of volumes.
+Without --apply, it only prints a plan. Without --overwrite, it changes no existing
+object, so it is safe to run again. It succeeds only if it has read all selected
+objects back and found them as they were. It does not bring back the data of volumes.
 A time without a date, such as 23:50, means the most recent one.
-You need the verb get on the non-resource URL /debug/history.";
+Without --from or --archive, you need the verb get on the URL /debug/history.";
 
 /// Arguments of `pintle undelete`.
 #[derive(Debug, Args)]
@@ -45,8 +51,15 @@ pub struct UndeleteArgs {
     #[arg(short, long, value_name = "FILE", conflicts_with = "plan")]
     filename: Vec<PathBuf>,
     /// Take the objects of this time, in place of those before the last deletion: 20m, 03:00, RFC 3339, revision=8812
-    #[arg(long, value_name = "TIME", value_parser = parse_when, conflicts_with = "plan")]
-    at: Option<When>,
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse, conflicts_with = "plan")]
+    at: Option<Moment>,
+    /// Take the objects from a backup of any cluster: a snapshot of etcd or Pintle, also packed with gzip, zip or zstd, or the
+    /// directory or s3:// URL of an archive
+    #[arg(long, value_name = "SOURCE", group = STORED_OBJECTS, conflicts_with = "plan")]
+    from: Option<String>,
+    /// Timeline of the archive in --from, as `pintle ctl archive status` shows it
+    #[arg(long, value_name = "NUMBER", requires = "from", help_heading = ARCHIVE_HEADING, hide_short_help = true)]
+    timeline: Option<u32>,
     #[command(flatten)]
     undo: UndoArgs,
     #[command(flatten)]
@@ -59,14 +72,8 @@ pub struct UndeleteArgs {
 /// If history lacks the object, or with `--apply` if an object is not as it was.
 pub fn run(args: &UndeleteArgs) -> Result<(), Failure> {
     let manifests = manifests::read(&args.filename).map_err(failed)?;
-    runtime::block_on(&mut Builder::new_current_thread(), run_command(args, &manifests))
-}
-
-impl UndeleteArgs {
-    /// A plan that is only printed needs no values of Secrets.
-    fn needs_secrets(&self) -> bool {
-        self.undo.apply || self.undo.save_plan.is_some()
-    }
+    // Reading a snapshot blocks its thread, while a KMS plugin may have to be asked.
+    runtime::block_on_multi_thread(run_command(args, &manifests))
 }
 
 /// One named object and what went with it, as they were at one revision.
@@ -75,6 +82,9 @@ struct Selected {
     time: Timestamp,
     steps: Vec<Step>,
     unreadable: Vec<String>,
+    may_lack_dependents: bool,
+    /// All that was removed near it since.
+    removed: Vec<Removed>,
 }
 
 async fn run_command(args: &UndeleteArgs, manifests: &[Manifest]) -> Result<(), Failure> {
@@ -83,39 +93,88 @@ async fn run_command(args: &UndeleteArgs, manifests: &[Manifest]) -> Result<(), 
     }
 
     let mut notes = Notes::default();
-    let client = HistoryClient::connect(&args.source, Needs::Cluster, &mut notes).await?;
+    let mut client = HistoryClient::connect(&args.source, Needs::Cluster, &mut notes).await?;
+    let when = args.at.as_ref().map(|moment| client.resolve(moment)).transpose()?;
+    if args.undo.apply || args.undo.save_plan.is_some() {
+        args.at.iter().try_for_each(|moment| client.check_for_writing(moment))?;
+    }
+
+    // An advised undelete takes its objects from the same source and moment.
+    let timeline = args.timeline.map(|timeline| timeline.to_string());
+    for (flag, value) in
+        [("--from", args.from.clone()), ("--timeline", timeline), ("--at", when.map(|when| when.to_string()))]
+    {
+        if let Some(value) = value {
+            client.advice.add_source_flag(flag, &value);
+        }
+    }
+
     let mut objects = client.objects(&args.object)?;
     for manifest in manifests {
         objects.push(client.object_of_manifest(manifest)?);
     }
-
-    let mut selections = Vec::new();
-    for named in &objects {
-        selections.push(select(&client, named, args, &mut notes).await?);
-    }
-    selections.sort_by_key(|selected| selected.revision);
-
-    let (Some(first), Some(last)) = (selections.first(), selections.last()) else {
+    if objects.is_empty() {
         return Err(failed("no object is named"));
+    }
+
+    let (work, findings) = match &args.from {
+        Some(from) => (snapshot::select(&client, args, from, when, &objects).await?, Findings::default()),
+        None => select_in_history(&client, when, &objects, notes).await?,
     };
+    super::run(&client, &args.undo, work, findings).await
+}
+
+async fn select_in_history(
+    client: &HistoryClient,
+    when: Option<When>,
+    objects: &[NamedObject],
+    mut notes: Notes,
+) -> Result<(Work, Findings), Failure> {
+    let mut selections = Vec::new();
+    for named in objects {
+        selections.push(select(client, named, when, &mut notes).await?);
+    }
+
+    // One read for each namespace names what else has gone missing there.
+    let mut removed = Vec::new();
+    let mut first_revisions = BTreeMap::new();
+    for (named, selected) in objects.iter().zip(&mut selections) {
+        removed.append(&mut selected.removed);
+        if !named.namespace.is_empty() {
+            let first = first_revisions.entry(named.namespace.as_str()).or_insert(selected.revision);
+            *first = selected.revision.min(*first);
+        }
+    }
+    for (namespace, revision) in first_revisions {
+        removed.extend(surroundings::removed_since(client, namespace, revision, &mut notes).await);
+    }
+
+    selections.sort_by_key(|selected| selected.revision);
+    let (first, last) = (&selections[0], &selections[selections.len() - 1]);
     let heading = if first.revision == last.revision {
         format!("The objects of revision {}, {}:", first.revision, first.time)
     } else {
         format!("The objects from before their deletions, from {} to {}:", first.time, last.time)
     };
-    let fixed_flags =
-        matches!(args.at, Some(When::Time(_))).then(|| format!("--at revision={}", first.revision));
 
+    let help = "find a moment outside of the gap at which the objects were right, and name it with --at";
+    let findings = Findings {
+        fixed_flags: matches!(when, Some(When::Time(_))).then(|| format!("--at revision={}", first.revision)),
+        refusal: refusals::last_gap(&notes, when).map(|gap| refusals::for_gap(gap, help)),
+        removed,
+        dependents: None,
+    };
     let unreadable: BTreeSet<String> =
         selections.iter().flat_map(|selected| selected.unreadable.clone()).collect();
     let work = Work {
         heading,
-        steps: merge(selections)?,
         unreadable: Vec::from_iter(unreadable),
+        may_lack_dependents: selections.iter().any(|selected| selected.may_lack_dependents),
+        steps: merge(selections)?,
         notes,
-        has_secrets: args.needs_secrets(),
+        ..Work::default()
     };
-    super::run(&client, &args.undo, work, Origin::History { fixed_flags, objection: None }).await
+    Ok((work, findings))
 }
 
 /// One step for each object. Its earliest version counts, because a later one may be from within a deletion.
@@ -131,10 +190,10 @@ fn merge(selections: Vec<Selected>) -> Result<Vec<Step>, Failure> {
 async fn select(
     client: &HistoryClient,
     named: &NamedObject,
-    args: &UndeleteArgs,
+    when: Option<When>,
     notes: &mut Notes,
 ) -> Result<Selected, Failure> {
-    let report = read_state(client, named, args, notes).await?;
+    let report = read_state(client, named, when, notes).await?;
 
     let mut removals = Vec::new();
     for deleted in report.objects {
@@ -142,6 +201,7 @@ async fn select(
             object: parse_object(&deleted.json)?,
             plural: deleted.plural,
             is_custom: deleted.is_custom,
+            namespace: deleted.namespace_identity,
         };
         removals.push(Removal { former, revision: report.revision, replaced_at: u64::MAX });
     }
@@ -149,22 +209,17 @@ async fn select(
         return Err(failed("the response of /debug/history has no object"));
     }
 
+    let mut elsewhere = Vec::new();
     if named.namespace.is_empty() {
+        elsewhere = read_changes_elsewhere(client, named, report.revision, notes).await?;
         let known: HashSet<String> =
             removals.iter().map(|removal| removal.former.object.uid().to_owned()).collect();
-        let elsewhere = read_removals_elsewhere(client, named, report.revision, args, notes).await?;
-        for removal in elsewhere {
-            let uid = removal.former.object.uid();
-            if uid == removals[0].former.object.uid() {
-                removals[0].replaced_at = removal.replaced_at;
-            } else if !known.contains(uid) {
-                removals.push(removal);
-            }
-        }
+        let others = removals_in(&elsewhere)?.into_iter().map(|(_, removal)| removal);
+        removals.extend(others.filter(|removal| !known.contains(removal.former.object.uid())));
     }
     let is_namespace = removals[0].former.is("Namespace");
     if is_namespace {
-        notes.add(["Leases and Events are not brought back.".to_owned()], false);
+        notes.add_remark(WITHOUT_NOISE);
     }
 
     let is_caused = caused_by(&removals, vec![0]);
@@ -172,101 +227,74 @@ async fn select(
     let mut steps: Vec<Step> = caused.map(|(removal, _)| Step::new(removal.former, Action::Create)).collect();
     steps[0].is_named = true;
 
+    let mut removed = Vec::new();
     let namespace = if is_namespace { &named.name } else { &named.namespace };
-    let surroundings = Surroundings {
-        client,
-        namespace,
+    let surroundings = Surroundings { client, namespace, revision: report.revision, time: report.time };
+    if when.is_some() && !namespace.is_empty() {
+        surroundings.apply_later_changes(&mut steps, &elsewhere, notes).await?;
+    } else if is_namespace {
+        removed = surroundings.removed_shortly_before(notes).await;
+    }
+
+    let near: HashSet<&str> = steps.iter().map(|step| step.former.place()).chain([""]).collect();
+    let since = missing::removed_by(&elsewhere)?.into_iter();
+    removed.extend(since.filter(|removed| near.contains(removed.former.object.namespace())));
+    Ok(Selected {
         revision: report.revision,
         time: report.time,
-        needs_secrets: args.needs_secrets(),
-    };
-    if args.at.is_some() && !namespace.is_empty() {
-        surroundings.apply_later_changes(&mut steps, notes).await?;
-    } else if is_namespace {
-        notes.add(surroundings.note_on_earlier_deletions().await, false);
-    }
-    Ok(Selected { revision: report.revision, time: report.time, steps, unreadable: report.unreadable })
+        steps,
+        unreadable: report.unreadable,
+        may_lack_dependents: report.may_lack_dependents,
+        removed,
+    })
 }
 
 /// The named object and those that may have gone with it, all pages as one report.
 async fn read_state(
     client: &HistoryClient,
     named: &NamedObject,
-    args: &UndeleteArgs,
+    when: Option<When>,
     notes: &mut Notes,
 ) -> Result<DeletedReport, Failure> {
     let mut parameters = named.parameters();
-    parameters.extend([("view", "deleted".to_owned()), ("findsDependents", "true".to_owned())]);
-    parameters.extend(args.at.map(at));
-    parameters.push(("secrets", args.needs_secrets().to_string()));
+    parameters.extend([("view", "deleted".to_owned()), ("secrets", "true".to_owned())]);
+    parameters.extend(when.map(at));
 
     let mut report: DeletedReport = client.page(&parameters, None).await?;
-    notes.add(std::mem::take(&mut report.notes), report.is_incomplete);
+    add_gaps(notes, report.gaps.take())?;
+    notes.add_page(std::mem::take(&mut report.notes), report.is_incomplete);
     notes.reach = report.reach.take();
     while report.next.is_some() {
         let page: DeletedReport = client.page(&parameters, report.next.take()).await?;
         report.objects.extend(page.objects);
         report.unreadable.extend(page.unreadable);
-        notes.add(page.notes, page.is_incomplete);
+        report.may_lack_dependents |= page.may_lack_dependents;
+        notes.add_page(page.notes, page.is_incomplete);
         report.next = page.next;
     }
     Ok(report)
 }
 
-/// What was removed anywhere in the cluster while the named, cluster-scoped object was deleted after `revision`.
-async fn read_removals_elsewhere(
+/// The later changes of all objects that existed at `revision`. The dependents of a cluster-scoped object may be anywhere, and the
+/// garbage collector may delete them at any time after it.
+async fn read_changes_elsewhere(
     client: &HistoryClient,
     named: &NamedObject,
     revision: u64,
-    args: &UndeleteArgs,
     notes: &mut Notes,
-) -> Result<Vec<Removal>, Failure> {
-    let deletion = read_deletion(client, named, revision).await?;
-    let (Some(begun), Some(gone)) = (deletion.first(), deletion.last()) else { return Ok(Vec::new()) };
-
-    let changes =
-        changes_while_collected(client, begun.revision - 1, gone.time, args.needs_secrets(), notes).await?;
-    for change in &changes {
-        if change.problem.is_some()
-            && change.action == ChangeAction::Deleted
-            && change.namespace != named.name
-        {
-            notes.add([format!("{} was deleted at that time too, and can't be read.", change.object)], true);
-        }
-    }
-    Ok(removals_in(&changes)?.into_iter().map(|(_, removal)| removal).collect())
-}
-
-/// The changes of the first deletion of a cluster-scoped object after `revision`; none if that has not ended. Nothing older
-/// is read, so damage in an old part of the archive does not matter.
-async fn read_deletion(
-    client: &HistoryClient,
-    named: &NamedObject,
-    revision: u64,
 ) -> Result<Vec<ObjectChange>, Failure> {
-    let parameters = [
+    let parameters = vec![
         ("allNamespaces", "true".to_owned()),
-        ("resource", named.resource.clone()),
         since(When::Revision(revision)),
+        ("createdUntilRevision", revision.to_string()),
     ];
-    let object = format!("{}/{}", named.resource, named.name);
+    let changes = read_changes(client, parameters, notes, |_| false).await?;
 
-    let mut deletion = Vec::new();
-    let mut next = None;
-    loop {
-        let page: ChangesReport = client.page(&parameters, next).await?;
-        for change in page.changes.into_iter().filter(|change| change.object == object && change.is_removal())
-        {
-            let is_last = change.action == ChangeAction::Deleted;
-            deletion.push(change);
-            if is_last {
-                return Ok(deletion);
-            }
-        }
-
-        next = page.next;
-        if next.is_none() {
-            return Ok(Vec::new());
-        }
+    let is_unknown = |change: &&ObjectChange| {
+        change.problem.is_some() && change.action == ChangeAction::Deleted && change.namespace != named.name
+    };
+    for change in changes.iter().filter(is_unknown) {
+        notes.add_omission(format!("{} was deleted since too, and can't be read.", change.object));
     }
+    Ok(changes)
 }

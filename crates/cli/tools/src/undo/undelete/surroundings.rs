@@ -1,14 +1,15 @@
 //! What happened just before and after the revision from which `undelete` takes its objects.
 
 use crate::history_client::{HistoryClient, Notes, Parameters, since};
-use crate::undo::helm::{Record, Release, UNSEEN_OBJECTS};
-use crate::undo::removals::{Removal, changes_while_collected, former_of, read_changes, removals_in};
+use crate::undo::helm::{Record, Release};
+use crate::undo::missing::{self, Removed};
+use crate::undo::removals::{former_of, read_changes, removals_in};
+use crate::undo::rules;
 use crate::undo::step::{Action, Step};
-use crate::undo::{edits, rules};
 use pintle_archive::Timestamp;
 use pintle_command::failure::Failure;
 use pintle_meta::Object;
-use pintle_reports::history::{ObjectChange, When};
+use pintle_reports::history::{ChangeAction, ObjectChange, When};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
@@ -21,102 +22,108 @@ pub(super) struct Surroundings<'a> {
     pub(super) namespace: &'a str,
     pub(super) revision: u64,
     pub(super) time: Timestamp,
-    pub(super) needs_secrets: bool,
+}
+
+/// What a namespace and the cluster had at a revision, and have lost since.
+pub(super) async fn removed_since(
+    client: &HistoryClient,
+    namespace: &str,
+    revision: u64,
+    notes: &mut Notes,
+) -> Vec<Removed> {
+    let parameters = vec![
+        ("namespace", namespace.to_owned()),
+        ("clusterScoped", "true".to_owned()),
+        since(When::Revision(revision)),
+        ("createdUntilRevision", revision.to_string()),
+    ];
+    let changes = read_changes(client, parameters, &mut Notes::default(), |_| false).await;
+    or_note(changes.and_then(|changes| missing::removed_by(&changes)), "since then", notes)
+}
+
+/// The undelete works without the other objects, so a failure to read them is only a note.
+fn or_note(removed: Result<Vec<Removed>, Failure>, when: &str, notes: &mut Notes) -> Vec<Removed> {
+    removed.unwrap_or_else(|failure| {
+        let problem = failure.to_string();
+        let problem = problem.lines().next().unwrap_or_default();
+        notes.add_remark(format!("It is unknown what else was deleted {when}: {problem}"));
+        Vec::new()
+    })
 }
 
 impl Surroundings<'_> {
-    /// A note that names the objects which were deleted shortly before the revision. The undelete works without it, so a
-    /// failure to read them is a note, too.
-    pub(super) async fn note_on_earlier_deletions(&self) -> Option<String> {
-        let removals = match self.earlier_deletions().await {
-            Ok(removals) => removals,
-            Err(failure) => {
-                let problem = failure.to_string();
-                let problem = problem.lines().next().unwrap_or_default();
-                return Some(format!(
-                    "It is unknown what was deleted shortly before the namespace: {problem}"
-                ));
-            }
-        };
-
-        let before_all = removals.first()?.revision - 1;
-        let titles = edits::listed(removals.iter().map(|removal| removal.former.title()).collect());
-        Some(format!(
-            "These were deleted shortly before the namespace, and are not brought back: {titles}. \
-             --at revision={before_all} takes the objects from before that."
-        ))
-    }
-
-    async fn earlier_deletions(&self) -> Result<Vec<Removal>, Failure> {
+    /// The objects of the namespace that were deleted shortly before the revision.
+    pub(super) async fn removed_shortly_before(&self, notes: &mut Notes) -> Vec<Removed> {
         let scope = self.since(When::Time(self.time.minus(PRELUDE)));
         let is_late = |change: &ObjectChange| change.revision > self.revision;
         // History need not reach back that far.
-        let (mut changes, _) =
-            read_changes(self.client, scope, false, &mut Notes::default(), is_late).await?;
-        changes.retain(|change| !is_late(change));
+        let changes = read_changes(self.client, scope, &mut Notes::default(), is_late).await;
+        let removed = changes.and_then(|mut changes| {
+            changes.retain(|change| !is_late(change));
+            // An object that was created again before the revision comes back with the namespace.
+            let last_changes: HashMap<_, _> =
+                changes.iter().map(|change| (change.key(), change.action)).collect();
+            let is_back = |removed: &Removed| {
+                let object = format!("{}/{}", removed.former.resource(), removed.former.object.name());
+                last_changes.get(&(removed.former.object.namespace(), object.as_str()))
+                    != Some(&ChangeAction::Deleted)
+            };
+            Ok(missing::removed_by(&changes)?.into_iter().filter(|removed| !is_back(removed)).collect())
+        });
 
-        let is_missed = |(index, removal): &(usize, Removal)| {
-            let is_routine = changes[*index].is_by_controller || rules::is_routinely_deleted(&removal.former);
-            removal.replaced_at == u64::MAX && !is_routine
-        };
-        Ok(removals_in(&changes)?.into_iter().filter(is_missed).map(|(_, removal)| removal).collect())
+        let removed = or_note(removed, "shortly before the namespace", notes);
+        if !removed.is_empty() {
+            notes.add_remark(
+                "Some objects were deleted shortly before the namespace. If that was a part of the incident, name a moment \
+                 before it with --at.",
+            );
+        }
+        removed
     }
 
-    /// Corrects the steps by what happened to their objects after the revision.
+    /// Corrects the steps by what happened to their objects after the revision. `elsewhere` has the changes of the whole cluster.
     pub(super) async fn apply_later_changes(
         &self,
         steps: &mut Vec<Step>,
+        elsewhere: &[ObjectChange],
         notes: &mut Notes,
     ) -> Result<(), Failure> {
-        if !steps.iter().any(|step| may_finish(step) || Record::of(&step.former).is_some()) {
+        if !steps.iter().any(|step| may_finish(step) || Release::of(&step.former).is_some()) {
             return Ok(());
         }
 
-        let scope = self.since(When::Revision(self.revision));
-        let (changes, _) = read_changes(self.client, scope, false, notes, |_| false).await?;
-        take_final_statuses(steps, &changes)?;
+        let gaps = notes.gaps.len();
+        let changes =
+            read_changes(self.client, self.since(When::Revision(self.revision)), notes, |_| false).await?;
+        take_final_statuses(steps, &changes, notes.gaps.len() > gaps)?;
 
-        let elsewhere = self.objects_of_releases_elsewhere(steps, &changes, notes).await?;
-        steps.extend(elsewhere);
+        let of_releases = self.objects_of_releases_elsewhere(steps, &changes, elsewhere)?;
+        steps.extend(of_releases);
         Ok(())
     }
 
-    /// The objects outside of the namespace that its Helm releases had at the revision, and have lost since.
-    async fn objects_of_releases_elsewhere(
+    /// The objects and records that the Helm releases of the namespace had elsewhere at the revision, if they have changed since.
+    fn objects_of_releases_elsewhere(
         &self,
         steps: &[Step],
         later: &[ObjectChange],
-        notes: &mut Notes,
+        elsewhere: &[ObjectChange],
     ) -> Result<Vec<Step>, Failure> {
-        let releases: HashSet<Release> =
-            steps.iter().filter_map(|step| Some(Record::of(&step.former)?.release)).collect();
+        let releases: HashSet<Release> = steps.iter().filter_map(|step| Release::of(&step.former)).collect();
         let is_run = |change: &&ObjectChange| {
-            Record::of_change(change).is_some_and(|record| releases.contains(&record.release))
+            Record::of_change(change)
+                .is_some_and(|record| releases.iter().any(|release| release.name == record.release_name))
         };
-        let Some(last_run) = later.iter().rfind(is_run) else { return Ok(Vec::new()) };
 
-        let mut of_cluster = Notes::default();
-        let changes = changes_while_collected(
-            self.client,
-            self.revision,
-            last_run.time,
-            self.needs_secrets,
-            &mut of_cluster,
-        )
-        .await?;
-        if of_cluster.is_incomplete {
-            notes.add([UNSEEN_OBJECTS.to_owned()], true);
-        }
         // The user has named only the namespace. What somebody else has deleted outside of it stays deleted.
         let user = |change: &ObjectChange| change.author.as_ref().map(ToString::to_string);
-        let users_of_runs: HashSet<_> = later.iter().filter(is_run).map(user).collect();
-        let removals = changes.iter().rev().filter(|change| change.is_removal());
-        let removed: HashMap<_, _> = removals.map(|change| (change.key(), user(change))).collect();
+        let users_of_runs: HashSet<_> = later.iter().chain(elsewhere).filter(is_run).map(user).collect();
+        let removals = elsewhere.iter().rev().filter(|change| change.is_removal());
+        let removers: HashMap<_, _> = removals.map(|change| (change.key(), user(change))).collect();
 
         let mut first_changes = BTreeMap::new();
-        for change in changes
-            .iter()
-            .filter(|change| change.namespace != self.namespace && removed.contains_key(&change.key()))
+        for change in
+            elsewhere.iter().filter(|change| change.namespace != self.namespace && change.before.is_some())
         {
             first_changes.entry(change.key()).or_insert(change);
         }
@@ -124,10 +131,10 @@ impl Surroundings<'_> {
         let mut found = Vec::new();
         for change in first_changes.into_values() {
             if let Some(former) = former_of(change, change.before.as_deref())?
-                && Release::of_object(&former.object).is_some_and(|release| releases.contains(&release))
+                && Release::of(&former).is_some_and(|release| releases.contains(&release))
             {
                 let mut step = Step::new(former, Action::Create);
-                if let remover @ Some(name) = &removed[&change.key()]
+                if let Some(remover @ Some(name)) = removers.get(&change.key())
                     && !users_of_runs.contains(remover)
                 {
                     step.action = Action::Skip;
@@ -153,16 +160,22 @@ fn may_finish(step: &Step) -> bool {
 
 /// Work that has finished since must not be done again. A deletion fails a running Pod, so what counts is the status from
 /// before the deletion began.
-fn take_final_statuses(steps: &mut [Step], later: &[ObjectChange]) -> Result<(), Failure> {
+fn take_final_statuses(steps: &mut [Step], later: &[ObjectChange], has_gap: bool) -> Result<(), Failure> {
     let removed = removals_in(later)?.into_iter().map(|(_, removal)| removal.former);
-    let finished: HashMap<String, _> = removed
-        .filter(rules::has_finished)
-        .map(|former| (former.object.uid().to_owned(), former.object))
-        .collect();
+    let last_versions: HashMap<String, _> =
+        removed.map(|former| (former.object.uid().to_owned(), former)).collect();
 
-    for step in steps {
-        if let Some(last) = finished.get(step.uid()) {
-            rules::set(&mut step.former.object, &["status"], last["status"].clone());
+    for step in steps.iter_mut().filter(|step| may_finish(step)) {
+        match last_versions.get(step.uid()) {
+            Some(last) if rules::has_finished(last) => {
+                rules::set(&mut step.former.object, &["status"], last.object["status"].clone());
+            }
+            None if has_gap && !step.is_named => {
+                step.action = Action::Skip;
+                step.differences
+                    .push("it may have finished in a gap of history; name it to run it again".to_owned());
+            }
+            _ => {}
         }
     }
     Ok(())

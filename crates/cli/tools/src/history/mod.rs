@@ -1,8 +1,10 @@
 //! `pintle history`: prints the changes of an object, in a namespace or in the cluster, or an object as it was.
 
+mod undo_command;
+
 use crate::api_client::{ApiError, segment};
 use crate::history_client::{
-    HistoryClient, Needs, Notes, Parameters, SourceArgs, at, collection_path, get, parse_when, since,
+    HistoryClient, Moment, Needs, Notes, Parameters, SourceArgs, at, collection_path, get, since,
 };
 use clap::{Args, ValueEnum};
 use console::style;
@@ -17,14 +19,14 @@ use pintle_reports::history::{ChangeAction, ChangesReport, DeletedReport, Object
 use pintle_schema::yaml;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use tokio::runtime::Builder;
+use undo_command::UndoCommand;
 
 /// After the help text.
 pub const EXAMPLES: &str = "\
 Examples:
   pintle history -n shop
-  pintle history -A --since 2h --no-controllers
+  pintle history -A --since 2h
   pintle history -A --since 6h --user system:serviceaccount:ci:deploy
   pintle history deploy -A --deleted
   pintle history deploy/web -n shop
@@ -32,12 +34,13 @@ Examples:
   pintle history -A --archive s3://backups/prod
 
 Without an object, it lists the changes in the namespace, except those of Leases
-and Events. `pintle undelete` and `pintle revert` undo them.
+and Events, and hides those of controllers. It ends with the command that undoes
+what it shows.
 A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
 /// Length of a list without `--since`.
-const DEFAULT_PERIOD: Duration = Duration::from_secs(15 * 60);
+const DEFAULT_PERIOD: &str = "15m";
 /// Most namespaces that the summary names for one user.
 const NAMESPACES_SHOWN: usize = 8;
 
@@ -51,20 +54,24 @@ pub struct HistoryArgs {
     #[arg(short = 'A', long, conflicts_with = "namespace")]
     all_namespaces: bool,
     /// Start of the list: 2h, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812 [default: 15m]
-    #[arg(long, value_name = "TIME", value_parser = parse_when)]
-    since: Option<When>,
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
+    since: Option<Moment>,
     /// Print the object as it was at this time or revision
-    #[arg(long, value_name = "TIME", value_parser = parse_when, requires = "object")]
+    #[arg(long, value_name = "TIME", value_parser = Moment::parse, requires = "object")]
     #[arg(conflicts_with_all = ["user", "limit"])]
-    at: Option<When>,
+    at: Option<Moment>,
     /// Show only the changes of this user, or of a client that has impersonated others under this name
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// Show only deletions
     #[arg(long, conflicts_with = "at")]
     deleted: bool,
+    /// Also list the changes of the control plane and of kubelets; the default with a resource, an object, --user,
+    /// --deleted or --output
+    #[arg(long, overrides_with = "no_controllers")]
+    controllers: bool,
     /// Leave out the changes of the control plane and of kubelets
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     no_controllers: bool,
     /// Number of an object's last versions to read, up to 1000 [default: enough for 100 changes]
     #[arg(long, value_name = "COUNT", requires = "object")]
@@ -100,22 +107,22 @@ async fn run_command(args: &HistoryArgs) -> Result<(), Failure> {
     let mut notes = Notes::default();
     let client = HistoryClient::connect(&args.source, Needs::OnlyHistory, &mut notes).await?;
 
-    let start = args.start_of_list()?;
+    let start = args.start_of_list()?.map(|start| client.resolve(&start)).transpose()?;
     let mut parameters = match start {
         Some(start) => parameters_of_list(&client, args, start)?,
         None => client.object(&args.object)?.parameters(),
     };
     parameters.push(("secrets", args.show_secrets.to_string()));
 
-    match args.at {
-        Some(when) => print_object(&client, args, parameters, when).await,
+    match &args.at {
+        Some(moment) => print_object(&client, args, parameters, client.resolve(moment)?).await,
         None => print_changes(&client, args, parameters, start, notes).await,
     }
 }
 
 impl HistoryArgs {
     /// `None` if one object is named.
-    fn start_of_list(&self) -> Result<Option<When>, Failure> {
+    fn start_of_list(&self) -> Result<Option<Moment>, Failure> {
         let names_object = self.object.join("/").contains('/');
         if names_object && (self.since.is_some() || self.all_namespaces) {
             return Err(Failure::Usage(
@@ -128,8 +135,19 @@ impl HistoryArgs {
             ));
         }
 
-        let start = self.since.unwrap_or_else(|| When::Time(Timestamp::now().minus(DEFAULT_PERIOD)));
+        let start = self.since.clone().unwrap_or_else(|| Moment::Time(DEFAULT_PERIOD.to_owned()));
         Ok((!names_object).then_some(start))
+    }
+
+    /// Whoever asks for certain changes, or for a document, gets those of controllers too.
+    fn hides_controllers(&self) -> bool {
+        let is_asked = self.controllers || self.is_narrowed() || self.output.is_some();
+        self.no_controllers || !is_asked
+    }
+
+    /// Whether only some of the changes in the namespace or in the cluster are wanted.
+    fn is_narrowed(&self) -> bool {
+        !self.object.is_empty() || self.user.is_some() || self.deleted
     }
 }
 
@@ -205,18 +223,21 @@ async fn print_changes(
     parameters.push(("status", args.status.to_string()));
 
     let mut totals = Totals::default();
+    let mut undo = UndoCommand::default();
+    let mut hidden = Hidden::default();
     let mut changes = Vec::new();
     let mut next = None;
     loop {
         let mut page: ChangesReport = client.page(&parameters, next).await?;
-        // A server of release 0.2.0 ignores the parameter.
-        let is_by_user =
-            |change: &ObjectChange, user: &str| change.author.as_ref().is_some_and(|author| author.is(user));
-        page.changes.retain(|change| args.user.as_ref().is_none_or(|user| is_by_user(change, user)));
-        page.changes.retain(|change| !(args.no_controllers && change.is_by_controller));
         page.changes.retain(|change| !args.deleted || change.is_removal());
-        page.changes.iter().for_each(|change| totals.add(change));
-        notes.add(page.notes, page.is_incomplete);
+        let is_hidden = |change: &mut ObjectChange| args.hides_controllers() && change.is_by_controller;
+        page.changes.extract_if(.., is_hidden).for_each(|change| hidden.add(&change));
+        undo.add_page(page.revisions);
+        for change in &page.changes {
+            totals.add(change);
+            undo.add(change);
+        }
+        notes.add_page(page.notes, page.is_incomplete);
         notes.reach = page.reach;
 
         if args.output.is_some() {
@@ -246,16 +267,51 @@ async fn print_changes(
     } else {
         let mut lines = if start.is_some() { totals.table() } else { Vec::new() };
         lines.push(summary(args, &parameters, start, totals.changes));
+        lines.extend(hidden.line().filter(|_| !args.no_controllers));
         lines.extend(notes.lines());
+        lines.extend(undo.lines(client, args, start.is_some()));
         terminal::print(&(lines.join("\n") + "\n"))?;
     }
 
     let is_of_resource = start.is_some() && !args.object.is_empty();
     let is_filtered = args.user.is_some() || args.no_controllers || args.deleted || is_of_resource;
-    if totals.changes == 0 && !args.all_namespaces && !is_filtered {
+    if totals.changes + hidden.changes == 0 && !args.all_namespaces && !is_filtered {
         check_name(client, args).await?;
     }
     Ok(())
+}
+
+/// The changes of controllers that a list leaves out.
+#[derive(Default)]
+struct Hidden {
+    changes: usize,
+    /// By resource. They may be all that shows of the deletion of a CRD or of an owner elsewhere.
+    deletions: BTreeMap<String, usize>,
+}
+
+impl Hidden {
+    fn add(&mut self, change: &ObjectChange) {
+        self.changes += 1;
+        if let (ChangeAction::Deleted, Some((resource, _))) = (change.action, change.object.split_once('/')) {
+            *self.deletions.entry(resource.to_owned()).or_default() += 1;
+        }
+    }
+
+    fn line(&self) -> Option<String> {
+        let counts =
+            Vec::from_iter(self.deletions.iter().map(|(resource, count)| format!("{count} of {resource}")));
+        let deletions = if counts.is_empty() {
+            String::new()
+        } else {
+            format!(", with deletions: {}", counts.join(", "))
+        };
+        (self.changes > 0).then(|| {
+            printable(&format!(
+                "Controllers have made {} more{deletions}; --controllers shows them.",
+                self.changes
+            ))
+        })
+    }
 }
 
 /// What each user has done.

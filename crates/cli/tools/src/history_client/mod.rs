@@ -1,22 +1,30 @@
 //! Reads history for `pintle history`, `undelete` and `revert`: from an API server, or with `--archive` directly.
 
+mod advice;
+mod moment;
+mod notes;
+
+pub(crate) use advice::{Advice, object_arguments, shell_word};
+pub(crate) use moment::Moment;
+pub(crate) use notes::Notes;
+
 use crate::api_client::{ApiClient, ApiError, InvalidSegment, KubeconfigArgs, segment};
 use crate::archive_key::ArchiveKeyArgs;
 use crate::discovery::Discovery;
 use crate::manifests::Manifest;
 use clap::Args;
-use http::StatusCode;
+use http::{Request, StatusCode};
+use moment::Clock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use pintle_archive::{Archive, TimeError, Timestamp};
+use pintle_archive::Archive;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, spinner};
 use pintle_encryption::Encryption;
-use pintle_history::ArchivedHistory;
+use pintle_history::{ArchivedHistory, Decoder};
 use pintle_meta::value::parse;
 use pintle_meta::{KubernetesVersion, Object, Value};
-use pintle_reports::history::{DeletedReport, When};
+use pintle_reports::history::{DeletedReport, Gap, When};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -28,7 +36,10 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const CATCH_UP_MAX: Duration = Duration::from_secs(15);
 /// What stays readable in the audit log.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
-const ARCHIVE_HEADING: &str = "Read an archive directly, as with kube-apiserver";
+pub(crate) const ARCHIVE_HEADING: &str = "Read stored objects directly, as with kube-apiserver";
+/// The group of the flags that name stored objects, of which a command takes one.
+pub(crate) const STORED_OBJECTS: &str = "stored-objects";
+const DEFAULT_PREFIX: &str = "/registry";
 
 /// Flags that choose the cluster, the namespace, and where history is read.
 #[derive(Debug, Args)]
@@ -39,56 +50,38 @@ pub(crate) struct SourceArgs {
     #[command(flatten)]
     kubeconfig: KubeconfigArgs,
     /// Directory of the cluster's archive, or s3://BUCKET/PREFIX with the variables AWS_*
-    #[arg(long, value_name = "URL", help_heading = ARCHIVE_HEADING)]
+    #[arg(long, value_name = "URL", group = STORED_OBJECTS, help_heading = ARCHIVE_HEADING)]
     archive: Option<String>,
     /// The file of that name of the API servers, if they encrypt at rest
-    #[arg(long, value_name = "FILE", requires = "archive", help_heading = ARCHIVE_HEADING)]
+    #[arg(long, value_name = "FILE", requires = STORED_OBJECTS, help_heading = ARCHIVE_HEADING)]
     encryption_provider_config: Option<PathBuf>,
-    /// The flag of that name of the API servers
-    #[arg(long, value_name = "PREFIX", default_value = "/registry", help_heading = ARCHIVE_HEADING)]
-    etcd_prefix: String,
+    /// The flag of that name of the API servers, or the name of a tenant [default: /registry, or the only one in --from]
+    #[arg(long, visible_alias = "prefix", value_name = "PREFIX", help_heading = ARCHIVE_HEADING)]
+    pub(crate) etcd_prefix: Option<String>,
     #[command(flatten, next_help_heading = ARCHIVE_HEADING)]
-    key: ArchiveKeyArgs,
+    pub(crate) key: ArchiveKeyArgs,
 }
 
-/// Why a text is no moment of history.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum InvalidTime {
-    #[error("{0}, or a revision such as revision=8812")]
-    Unreadable(#[from] TimeError),
-    #[error("{0} is in the future; check the date and the time zone, or use a duration such as 2h")]
-    Future(Timestamp),
+impl SourceArgs {
+    fn advice(&self) -> Advice {
+        let mut advice = Advice::new(self.kubeconfig.given());
+        let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        for (flag, value) in [
+            ("--archive", self.archive.clone()),
+            ("--archive-key-file", text(&self.key.archive_key_file)),
+            ("--encryption-provider-config", text(&self.encryption_provider_config)),
+            ("--etcd-prefix", self.etcd_prefix.clone()),
+        ] {
+            if let Some(value) = value {
+                advice.add_source_flag(flag, &value);
+            }
+        }
+        advice
+    }
 }
 
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
-
-/// What history may lack, as sentences.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Notes {
-    /// How far back history reaches. That is no longer true when a saved plan is read.
-    #[serde(skip)]
-    pub(crate) reach: Option<String>,
-    pub(crate) sentences: Vec<String>,
-    /// Whether one of them names a time or a resource that is missing.
-    pub(crate) is_incomplete: bool,
-}
-
-impl Notes {
-    /// Adds the notes of a page, without those that earlier pages had.
-    pub(crate) fn add(&mut self, sentences: impl IntoIterator<Item = String>, is_incomplete: bool) {
-        self.is_incomplete |= is_incomplete;
-        for sentence in sentences {
-            if !self.sentences.contains(&sentence) {
-                self.sentences.push(sentence);
-            }
-        }
-    }
-
-    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
-        self.reach.iter().chain(&self.sentences).map(|sentence| format!("note: {}", printable(sentence)))
-    }
-}
 
 /// Whether a command can work with an archive alone.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,6 +98,11 @@ pub(crate) struct HistoryClient {
     pub(crate) namespace: String,
     /// Whether the server can store the status of a custom object with its create.
     pub(crate) is_pintle: bool,
+    pub(crate) advice: Advice,
+    /// The server's version of Kubernetes.
+    version: KubernetesVersion,
+    /// `None` if the server has not told its time.
+    clock: Option<Clock>,
 }
 
 impl HistoryClient {
@@ -113,56 +111,88 @@ impl HistoryClient {
         needs: Needs,
         notes: &mut Notes,
     ) -> Result<HistoryClient, Failure> {
-        let (api, discovery) = match connect_to_cluster(args).await {
-            Ok((api, discovery)) => (Some(api), discovery),
+        let mut client = HistoryClient {
+            api: None,
+            archive: None,
+            discovery: Discovery::default(),
+            namespace: String::new(),
+            is_pintle: true,
+            advice: args.advice(),
+            version: KubernetesVersion::DEFAULT,
+            clock: None,
+        };
+        match client.connect_to_cluster(args).await {
+            Ok(()) => {}
             Err(failure) if needs == Needs::OnlyHistory && args.archive.is_some() => {
                 let problem = failure.to_string();
                 let problem = problem.lines().next().unwrap_or_default();
-                notes.add(
-                    [format!(
-                        "The cluster was not asked, so the archive may lack its last changes: {problem}"
-                    )],
-                    true,
-                );
-                (None, Discovery::built_in())
+                notes.add_omission(format!(
+                    "The cluster was not asked, so the archive may lack its last changes, and ages count from the \
+                     clock of this machine: {problem}"
+                ));
+                client.discovery = Discovery::built_in();
+                client.clock = Some(Clock::local());
             }
             Err(failure) => return Err(failure),
-        };
+        }
 
-        let of_context = api.as_ref().map_or("default", ApiClient::namespace);
-        let namespace = args.namespace.as_deref().unwrap_or(of_context).to_owned();
-        let mut client = HistoryClient { api, archive: None, discovery, namespace, is_pintle: true };
+        let of_context = client.api.as_ref().map_or("default", ApiClient::namespace);
+        client.namespace = args.namespace.as_deref().unwrap_or(of_context).to_owned();
         if let Some(url) = &args.archive {
             client.open_archive(url, args).await?;
             client.check_archive(notes).await?;
 
-            let damage = client.archive.as_ref().and_then(ArchivedHistory::damaged_end);
-            notes.add(damage.map(|damage| format!("The last changes are lost: {damage}.")), damage.is_some());
+            if let Some(damage) = client.archive.as_ref().and_then(ArchivedHistory::damaged_end) {
+                notes.add_omission(format!("The last changes are lost: {damage}."));
+            }
         }
         Ok(client)
     }
 
-    /// Finds out whether the server is Pintle, and returns its version of Kubernetes.
-    pub(crate) async fn identify_server(&mut self) -> Result<KubernetesVersion, Failure> {
-        let mut version = KubernetesVersion::DEFAULT;
-        if let Some(api) = &self.api {
-            let reported = get(api, "/version").await.map_err(with_help)?.unwrap_or_default();
-            let minor = reported.text_at(&["minor"]).trim_end_matches('+').parse::<u8>();
-            let oldest = KubernetesVersion::OLDEST.minor();
-            let newest = KubernetesVersion::NEWEST.minor();
-            version = minor.map_or(version, |minor| KubernetesVersion::new(minor.clamp(oldest, newest)));
-            self.is_pintle = reported.text_at(&["gitVersion"]).ends_with("+pintle");
+    /// The clock is read first, so that an age counts from the start of the command.
+    async fn connect_to_cluster(&mut self, args: &SourceArgs) -> Result<(), Failure> {
+        let api = ApiClient::new(&args.kubeconfig).map_err(failed)?;
+        let request = Request::get("/version").body(bytes::Bytes::new()).map_err(failed)?;
+        let response = api.send(request).await.map_err(with_help)?;
+        self.clock = Clock::of_server(response.headers());
+        if !response.status().is_success() {
+            return Err(with_help(ApiError::of_response(&response)));
         }
-        Ok(version)
+
+        let reported = parse(response.body()).map_err(|error| with_help(api.failed(error)))?;
+        if let Ok(minor) = reported.text_at(&["minor"]).trim_end_matches('+').parse::<u8>() {
+            let known = minor.clamp(KubernetesVersion::OLDEST.minor(), KubernetesVersion::NEWEST.minor());
+            self.version = KubernetesVersion::new(known);
+        }
+        self.is_pintle = reported.text_at(&["gitVersion"]).ends_with("+pintle");
+
+        self.discovery = Discovery::read(&api).await.map_err(with_help)?;
+        self.api = Some(api);
+        Ok(())
+    }
+
+    /// What a typed moment means by the clock of the server.
+    pub(crate) fn resolve(&self, moment: &Moment) -> Result<When, Failure> {
+        moment.resolve(self.clock)
+    }
+
+    /// Fails if a time without a date is probably not the one that the user means.
+    pub(crate) fn check_for_writing(&self, moment: &Moment) -> Result<(), Failure> {
+        moment.check_for_writing(self.clock)
+    }
+
+    /// Decodes the stored values below a prefix, which has slashes at both ends, as the server would.
+    pub(crate) async fn decoder(&self, args: &SourceArgs, prefix: String) -> Result<Decoder, Failure> {
+        let encryption = Encryption::for_reading(args.encryption_provider_config.clone(), &prefix).await;
+        Ok(Decoder::new(prefix, encryption.map_err(failed)?, self.version))
     }
 
     async fn open_archive(&mut self, url: &str, args: &SourceArgs) -> Result<(), Failure> {
-        let version = self.identify_server().await?;
-        let prefix = format!("/{}/", args.etcd_prefix.trim_matches('/')).replace("//", "/");
-        let encryption = Encryption::for_reading(args.encryption_provider_config.clone(), &prefix).await;
+        let prefix = args.etcd_prefix.as_deref().unwrap_or(DEFAULT_PREFIX);
+        let decoder =
+            self.decoder(args, format!("/{}/", prefix.trim_matches('/')).replace("//", "/")).await?;
         let archive = Archive::open(url, args.key.keys()?).map_err(failed)?;
-        let history = ArchivedHistory::open(archive, prefix, encryption.map_err(failed)?, version).await;
-        self.archive = Some(history.map_err(failed)?);
+        self.archive = Some(ArchivedHistory::open(archive, decoder).await.map_err(failed)?);
         Ok(())
     }
 
@@ -173,7 +203,7 @@ impl HistoryClient {
             Err(ApiError::Status { code: StatusCode::FORBIDDEN, .. }) => {
                 let note = "You may not list namespaces, so it is unknown whether the archive is current, and that of \
                             this cluster.";
-                notes.add([note.to_owned()], true);
+                notes.add_omission(note);
                 return Ok(());
             }
             other => other.map_err(with_help)?.unwrap_or_default(),
@@ -190,10 +220,10 @@ impl HistoryClient {
 
         let last = archive.last_revision();
         if last < revision {
-            let note = format!(
+            let text = format!(
                 "The archive ends at revision {last}, and the cluster is at {revision}. Is its archiver running?"
             );
-            notes.add([note], true);
+            notes.add_gap(Gap { text, after_revision: last, after_time: archive.end(), ends_at: None });
         }
 
         let help = "check --archive, --etcd-prefix and the context of the kubeconfig";
@@ -313,12 +343,6 @@ impl NamedObject {
     }
 }
 
-async fn connect_to_cluster(args: &SourceArgs) -> Result<(ApiClient, Discovery), Failure> {
-    let api = ApiClient::new(&args.kubeconfig).map_err(failed)?;
-    let discovery = Discovery::read(&api).await.map_err(with_help)?;
-    Ok((api, discovery))
-}
-
 async fn get_page(api: &ApiClient, query: &str) -> Result<bytes::Bytes, ApiError> {
     let path = format!("/debug/history?{query}");
     let mut response = api.get(&path).await;
@@ -330,19 +354,6 @@ async fn get_page(api: &ApiClient, query: &str) -> Result<bytes::Bytes, ApiError
         response = api.get(&path).await;
     }
     response
-}
-
-/// Reads a past time, a duration before now, or `revision=N`.
-pub(crate) fn parse_when(text: &str) -> Result<When, InvalidTime> {
-    if let Some(revision) = text.strip_prefix("revision=").and_then(|number| number.parse().ok()) {
-        return Ok(When::Revision(revision));
-    }
-
-    let as_age = |error: TimeError| Timestamp::parse(&format!("{text} ago")).map_err(|_| error);
-    let time = Timestamp::parse(text).or_else(as_age)?;
-
-    // A mistyped date must not look as if nothing had changed.
-    if time > Timestamp::now() { Err(InvalidTime::Future(time)) } else { Ok(When::Time(time)) }
 }
 
 /// The parameter `since` for a moment.
@@ -397,7 +408,7 @@ fn with_help(error: ApiError) -> Failure {
                 "you need the verb get on the non-resource URL /debug/history, and on the object"
             }
             StatusCode::NOT_FOUND => {
-                "this server keeps no history; name the archive of its etcd with --archive"
+                "this server keeps no history; name the archive of its etcd with --archive, or undelete --from a snapshot"
             }
             StatusCode::GONE => "check the name and --namespace; `pintle history` lists recent deletions",
             StatusCode::BAD_REQUEST => "correct the arguments",
@@ -405,16 +416,4 @@ fn with_help(error: ApiError) -> Failure {
         },
     };
     Failure::with_help(error, help)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_past_times_and_revisions_are_accepted() {
-        assert!(parse_when("2h").is_ok());
-        assert_eq!(parse_when("revision=7").unwrap(), When::Revision(7));
-        assert!(matches!(parse_when("9999-01-01T00:00:00Z"), Err(InvalidTime::Future(_))));
-    }
 }

@@ -1,0 +1,82 @@
+//! Keys and values as objects, for a command that has no API server to decode them: it reads an archive or a snapshot.
+
+use crate::objects::Objects;
+use pintle_archive::Record;
+use pintle_catalog::feature_gates::default_gates;
+use pintle_catalog::{catalog, server_resource};
+use pintle_encryption::Encryption;
+use pintle_meta::{EffectiveVersion, KubernetesVersion, Str, Value};
+use pintle_resources::ResourceEndpoint;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// The built-in resources, and the keys of encryption at rest.
+#[expect(missing_debug_implementations, reason = "it has the keys of encryption at rest")]
+pub struct Decoder {
+    pub(crate) storage_prefix: String,
+    encryption: Arc<Encryption>,
+    built_in: HashMap<Str, ResourceEndpoint>,
+}
+
+/// What the key of an object says.
+#[derive(Clone, Debug)]
+pub struct ObjectKey {
+    /// Such as `deployments.apps`.
+    pub resource: String,
+    /// Name of its resource in URLs.
+    pub plural: String,
+    /// Whether its resource is that of a CRD.
+    pub is_custom: bool,
+    /// Whether it is a Lease or an Event.
+    pub is_noise: bool,
+    /// Empty for a cluster-scoped object.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+}
+
+impl Decoder {
+    /// Built-in objects are decoded as a server of `version` would decode them.
+    pub fn new(storage_prefix: String, encryption: Arc<Encryption>, version: KubernetesVersion) -> Decoder {
+        let gates = default_gates(EffectiveVersion::of(version));
+        let mut built_in = HashMap::new();
+        for resource in catalog().resources() {
+            let resource = server_resource(resource, gates);
+            let Some(storage) = &resource.storage else { continue };
+
+            let prefix = storage.prefix.clone();
+            let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
+            built_in.entry(prefix).or_insert(ResourceEndpoint::new(Arc::new(resource), stored.unwrap_or(0)));
+        }
+        Decoder { storage_prefix, encryption, built_in }
+    }
+
+    /// The objects below the prefix. Keep the result for many keys.
+    pub fn objects(&self) -> Objects<'_> {
+        Objects::without_crds(&self.storage_prefix, &self.encryption, self.built_in.clone())
+    }
+}
+
+impl Objects<'_> {
+    /// `None` for a key of something else than an object.
+    pub fn key_of(&self, key: &[u8]) -> Option<ObjectKey> {
+        let location = self.locate(key)?;
+        Some(ObjectKey {
+            resource: location.resource().to_string(),
+            plural: location.plural.to_owned(),
+            is_custom: location.is_custom(),
+            is_noise: location.is_noise(),
+            namespace: location.namespace.to_owned(),
+            name: location.name.to_owned(),
+        })
+    }
+
+    /// Decrypts and decodes the value of a key.
+    ///
+    /// # Errors
+    /// [`Unreadable`](crate::Unreadable), which never quotes the value.
+    pub async fn object_of(&self, record: &Record) -> Result<Value, crate::Unreadable> {
+        let location = self.locate(&record.key).ok_or(crate::Unreadable::Decode)?;
+        self.decode(location, record).await
+    }
+}

@@ -1,0 +1,344 @@
+//! Stored states are the goal and the check: identity, gaps, objects that were made again, and what else the output names.
+
+use super::plans::{config_map, revision_of, send_as_controller, start_dev, start_dev_for_controller};
+use super::*;
+use flate2::{Compression, write::GzEncoder};
+use pintle_meta::base64;
+use pintle_tests::released;
+use std::io::Write;
+
+const NAMESPACES: &str = "/api/v1/namespaces";
+const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+
+fn named(name: &str) -> Json {
+    json!({"metadata": {"name": name}})
+}
+
+fn secret(name: &str, value: &str) -> Json {
+    json!({"metadata": {"name": name}, "stringData": {"key": value}})
+}
+
+async fn value_of(dev: &mut Dev, path: &str) -> String {
+    let secret = dev.ok("GET", path, "").await;
+    String::from_utf8(base64::decode(secret.text_at(&["data", "key"]).as_bytes()).unwrap()).unwrap()
+}
+
+async fn compact(dev: &Dev, revision: &str) {
+    let socket = dev.server.kubeconfig().with_file_name("storage/etcd.sock");
+    let mut command = Command::new(pintle());
+    command.args(["ctl", &format!("--endpoints=unix://{}", socket.display()), "compaction", revision]);
+    program::run(command, "", TIMEOUT).await.assert_success();
+}
+
+/// Lets the user `team` read history, and do everything with the ConfigMaps and Secrets of the namespace `default`. Returns the
+/// name of its kubeconfig.
+async fn narrow_user(dev: &mut Dev) -> &'static str {
+    let subjects = json!([{"kind": "ServiceAccount", "name": "team", "namespace": "default"}]);
+    for (scope, name, rule) in [
+        ("cluster", "history", json!({"verbs": ["get"], "nonResourceURLs": ["/debug/history"]})),
+        (
+            "namespaces/default/",
+            "data",
+            json!({"verbs": ["*"], "apiGroups": [""], "resources": ["configmaps", "secrets"]}),
+        ),
+    ] {
+        dev.ok(
+            "POST",
+            &format!("{RBAC}/clusterroles"),
+            &json!({"metadata": {"name": name}, "rules": [rule]}),
+        )
+        .await;
+        let binding = json!({"metadata": {"name": name}, "roleRef": {"kind": "ClusterRole", "name": name}, "subjects": subjects});
+        dev.ok("POST", &format!("{RBAC}/{scope}rolebindings"), &binding).await;
+    }
+
+    let accounts = "/api/v1/namespaces/default/serviceaccounts";
+    dev.ok("POST", accounts, &named("team")).await;
+    let issued = dev.ok("POST", &format!("{accounts}/team/token"), "{}").await;
+    let cluster =
+        json!({"server": format!("https://{}", dev.server.address), "certificate-authority": "pki/ca.crt"});
+    let kubeconfig = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "team",
+        "clusters": [{"name": "team", "cluster": cluster}],
+        "users": [{"name": "team", "user": {"token": issued.text_at(&["status", "token"])}}],
+        "contexts": [{"name": "team", "context": {"cluster": "team", "user": "team"}}],
+    });
+    std::fs::write(dev.server.kubeconfig().with_file_name("team.kubeconfig"), kubeconfig.to_string())
+        .unwrap();
+    "team.kubeconfig"
+}
+
+#[tokio::test]
+async fn no_command_writes_into_the_next_namespace_of_a_name() {
+    let dev = &mut start_dev().await;
+    let path = format!("{SHOP}/secrets/db");
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+    let since = revision_of(&dev.ok("POST", &format!("{SHOP}/secrets"), &secret("db", "first")).await);
+    delete(dev, SHOP).await;
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+
+    let undelete = run_with_difference(dev, "undelete secret/db -n shop --apply").await;
+    assert_has(&undelete, &["failed Secret shop/db its namespace was created again"]);
+    assert_eq!(dev.status("GET", &path, "").await, 404);
+
+    // The Secret went with its namespace, so the one that has its name now is not new.
+    dev.ok("POST", &format!("{SHOP}/secrets"), &secret("db", "second")).await;
+    let revert = format!("revert secret/db -n shop --since {since} --delete-created --overwrite --apply");
+    run_with_difference(dev, &revert).await;
+    assert_eq!(value_of(dev, &path).await, "second");
+
+    run(dev, &format!("{revert} --into-recreated-namespace")).await;
+    assert_eq!(value_of(dev, &path).await, "first");
+}
+
+#[tokio::test]
+async fn object_that_was_made_again_differs_until_it_is_overwritten() {
+    let dev = &mut start_dev().await;
+    for (name, value) in [("equal", "old"), ("other", "new"), ("frozen", "new")] {
+        let mut object = secret(name, "old");
+        object["immutable"] = (name == "frozen").into();
+        dev.ok("POST", SECRETS, &object).await;
+        delete(dev, &format!("{SECRETS}/{name}")).await;
+        object["stringData"]["key"] = value.into();
+        dev.ok("POST", SECRETS, &object).await;
+    }
+
+    let line = "undelete secret equal other frozen";
+    let plan = run(dev, line).await;
+    assert_has(
+        &plan,
+        &["exists Secret default/equal", "differs Secret default/other it is not as it was: data.key;"],
+    );
+    run_with_difference(dev, &format!("{line} --apply")).await;
+    assert_eq!(value_of(dev, &format!("{SECRETS}/other")).await, "new");
+
+    let overwritten = run(dev, &format!("{line} --overwrite --apply")).await;
+    assert_has(&overwritten, &["updated Secret default/other", "replaced Secret default/frozen"]);
+    for name in ["other", "frozen"] {
+        assert_eq!(value_of(dev, &format!("{SECRETS}/{name}")).await, "old");
+    }
+    run(dev, &format!("{line} --apply")).await;
+}
+
+#[tokio::test]
+async fn overwriting_in_a_revert_takes_only_the_fields_of_the_undone_edits() {
+    let dev = &mut start_dev().await;
+    let path = format!("{CONFIG_MAPS}/a");
+    let since = revision_of(&dev.ok("POST", CONFIG_MAPS, &config_map("a")).await);
+    send_as(dev, "ci", "PATCH", &path, &json!({"data": {"a": "2"}})).await;
+    send_as(dev, "alice", "PATCH", &path, &json!({"data": {"a": "3", "b": "3"}})).await;
+
+    let output = run(dev, &format!("revert --user ci --since {since} --overwrite --apply")).await;
+    assert_has(&output, &[r#"since then: data.b: none -> "3""#]);
+    assert_eq!(dev.ok("GET", &path, "").await["data"], Value::from([("a", "1".into()), ("b", "3".into())]));
+}
+
+#[tokio::test]
+async fn gap_is_a_refusal_and_its_advice_works() {
+    let dev = &mut start(Arc::new(Directory::new()), &["--no-archive"]).await;
+    let path = format!("{CONFIG_MAPS}/a");
+    let since = revision_of(&dev.ok("POST", CONFIG_MAPS, &config_map("a")).await);
+    let first_bad = dev.ok("PATCH", &path, &json!({"data": {"a": "2"}})).await;
+    compact(dev, first_bad.resource_version()).await;
+    let last = dev.ok("PATCH", &path, &json!({"data": {"a": "3"}})).await;
+
+    let refused = run_as(dev, "kubeconfig", &format!("revert cm/a --since {since} --apply")).await;
+    refused.assert_failure(&format!("pass --since {}", revision_of(&first_bad)));
+    assert_has(&refused.stdout, &["ConfigMap default/a", "Nothing was changed."]);
+    assert_eq!(dev.ok("GET", &path, "").await, last);
+
+    run(dev, &format!("revert cm/a --since {} --apply", revision_of(&first_bad))).await;
+    assert_eq!(dev.ok("GET", &path, "").await["data"], first_bad["data"]);
+}
+
+#[tokio::test]
+async fn time_before_the_creation_of_the_cluster_is_no_gap() {
+    let dev = &mut start(Arc::new(Directory::new()), &["--no-archive"]).await;
+    let path = format!("{CONFIG_MAPS}/a");
+    let created = dev.ok("POST", CONFIG_MAPS, &config_map("a")).await;
+    send_as(dev, "ci", "PATCH", &path, &json!({"data": {"a": "2"}})).await;
+    // As for a tenant of storage that was compacted before the tenant came.
+    let system = dev.ok("GET", &format!("{NAMESPACES}/kube-system"), "").await;
+    compact(dev, &(system.resource_version().parse::<u64>().unwrap() - 1).to_string()).await;
+
+    run(dev, "revert --user ci --since 1h --apply").await;
+    assert_eq!(dev.ok("GET", &path, "").await["data"], created["data"]);
+}
+
+#[tokio::test]
+async fn what_else_went_missing_is_named() {
+    let dev = &mut start_dev_for_controller().await;
+    dev.ok("POST", CONFIG_MAPS, &config_map("a")).await;
+    dev.ok("POST", &format!("{RBAC}/clusterroles"), &named("reader")).await;
+    let since = revision_of(&dev.ok("POST", SECRETS, &secret("token", "a")).await);
+    send_as(dev, "ci", "DELETE", &format!("{CONFIG_MAPS}/a"), &json!({})).await;
+    send_as_controller(dev, "DELETE", &format!("{SECRETS}/token"), &json!({})).await;
+    send_as(dev, "alice", "DELETE", &format!("{RBAC}/clusterroles/reader"), &json!({})).await;
+
+    for line in ["undelete cm/a", &format!("revert namespace/default --user ci --since {since} --apply")] {
+        assert_has(
+            &run(dev, line).await,
+            &["missing Secret default/token deleted by", "missing ClusterRole reader"],
+        );
+    }
+    assert_eq!(dev.status("GET", &format!("{SECRETS}/token"), "").await, 404);
+}
+
+#[tokio::test]
+async fn object_in_the_place_of_one_that_a_controller_has_deleted_is_not_new() {
+    let dev = &mut start_dev_for_controller().await;
+    let since = revision_of(&dev.ok("POST", SECRETS, &secret("a", "old")).await);
+    send_as_controller(dev, "DELETE", &format!("{SECRETS}/a"), &json!({})).await;
+    send_as(dev, "ci", "POST", SECRETS, &secret("a", "new")).await;
+
+    let output =
+        run_with_difference(dev, &format!("revert --user ci --since {since} --delete-created --apply")).await;
+    assert_has(&output, &["it has taken the place of an object", "missing Secret default/a"]);
+    dev.ok("GET", &format!("{SECRETS}/a"), "").await;
+}
+
+#[tokio::test]
+async fn user_with_few_rights_undeletes_and_deletes_nothing() {
+    let dev = &mut start_dev().await;
+    let team = narrow_user(dev).await;
+    let since = revision_of(&dev.ok("POST", CONFIG_MAPS, &config_map("old")).await);
+    delete(dev, &format!("{CONFIG_MAPS}/old")).await;
+    send_as(dev, "ci", "POST", CONFIG_MAPS, &config_map("new")).await;
+
+    run_as(dev, team, "undelete cm/old --apply").await.assert_success();
+    let revert = format!("revert -n default --user ci --since {since} --delete-created --apply");
+    let refused = run_as(dev, team, &revert).await;
+    refused.assert_failure("can't be brought back");
+    assert_has(&refused.stdout, &["which you may not list"]);
+    dev.ok("GET", &format!("{CONFIG_MAPS}/new"), "").await;
+}
+
+#[tokio::test]
+async fn release_with_records_elsewhere_is_undone_as_a_whole() {
+    let dev = &mut start_dev().await;
+    let record = |revision: u8, status: &str| {
+        let mut content = GzEncoder::new(Vec::new(), Compression::fast());
+        content.write_all(json!({"name": "app", "namespace": "shop"}).to_string().as_bytes()).unwrap();
+        let labels = json!({"owner": "helm", "name": "app", "status": status});
+        let metadata = json!({"name": format!("sh.helm.release.v1.app.v{revision}"), "labels": labels});
+        json!({"metadata": metadata, "stringData": {"release": base64::encode(&content.finish().unwrap())}})
+    };
+    let record_path = |revision: u8| format!("{SECRETS}/sh.helm.release.v1.app.v{revision}");
+    let annotations = json!({"meta.helm.sh/release-name": "app", "meta.helm.sh/release-namespace": "shop"});
+    let object = json!({"metadata": {"name": "app", "annotations": annotations}});
+    let collections = [format!("{SHOP}/configmaps"), format!("{RBAC}/clusterroles")];
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+    for collection in &collections {
+        dev.ok("POST", collection, &object).await;
+    }
+    let since = revision_of(&dev.ok("POST", SECRETS, &record(1, "deployed")).await);
+
+    send_as(dev, "flux", "POST", SECRETS, &record(2, "pending-upgrade")).await;
+    for collection in &collections {
+        let path = format!("{collection}/app?fieldManager=helm-controller");
+        send_as(dev, "flux", "PATCH", &path, &json!({"metadata": {"labels": {"version": "2"}}})).await;
+    }
+    send_as(dev, "flux", "PATCH", &record_path(1), &record(1, "superseded")).await;
+    send_as(dev, "flux", "PATCH", &record_path(2), &record(2, "deployed")).await;
+
+    run(dev, &format!("revert namespace/shop --since {since} --apply")).await;
+    for collection in &collections {
+        assert!(dev.ok("GET", &format!("{collection}/app"), "").await["metadata"]["labels"].is_empty());
+    }
+    assert_eq!(
+        dev.ok("GET", &record_path(1), "").await.text_at(&["metadata", "labels", "status"]),
+        "deployed"
+    );
+    assert_eq!(dev.status("GET", &record_path(2), "").await, 404);
+}
+
+#[tokio::test]
+async fn stateful_set_with_a_stuck_pod_is_named_with_its_cure() {
+    let dev = &mut start_dev_for_controller().await;
+    let set = format!("{APPS}/statefulsets/db");
+    let created = dev.ok("POST", &format!("{APPS}/statefulsets"), &workload("db", "good")).await;
+    send_as(dev, "ci", "PATCH", &set, &workload("db", "typo")).await;
+
+    let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": created.uid(), "controller": true});
+    let metadata = json!({"name": "db-0", "labels": {"a": "b", "controller-revision-hash": "typo"}, "ownerReferences": [owner]});
+    let pod = json!({"metadata": metadata, "spec": {"containers": [{"name": "a", "image": "typo"}]}});
+    send_as_controller(dev, "POST", "/api/v1/namespaces/default/pods", &pod).await;
+    // As its controller writes it after the revert.
+    let status = json!({"status": {"observedGeneration": 3, "updateRevision": "good"}});
+    send_as_controller(dev, "PATCH", &format!("{set}/status"), &status).await;
+
+    let output = run(dev, &format!("revert --user ci --since {} --apply", revision_of(&created))).await;
+    assert_has(
+        &output,
+        &["StatefulSet default/db has 0 of 1 Pods ready", "`kubectl delete pod/db-0 -n default"],
+    );
+}
+
+#[tokio::test]
+async fn list_hides_controllers_and_ends_with_the_command_that_undoes_it() {
+    let dev = &mut start_dev_for_controller().await;
+    let since = revision_of(&dev.ok("POST", CONFIG_MAPS, &config_map("edited")).await);
+    send_as(dev, "ci", "PATCH", &format!("{CONFIG_MAPS}/edited"), &json!({"data": {"a": "2"}})).await;
+    send_as_controller(dev, "POST", CONFIG_MAPS, &config_map("noise")).await;
+    send_as(dev, "alice", "POST", CONFIG_MAPS, &config_map("new")).await;
+
+    let line = format!("history --since {since}");
+    assert_has(&run(dev, &format!("{line} --controllers")).await, &["configmaps/noise created"]);
+    let list = run_as(dev, "kubeconfig", &line).await.assert_success();
+    assert!(!list.contains("noise") && list.contains("--controllers shows them"), "{list}");
+
+    let advised = list.lines().last().unwrap().split('`').nth(1).unwrap().strip_prefix("pintle ").unwrap();
+    let mut command = Command::new("sh");
+    command.arg("-c").arg(format!("\"$0\" {advised} --apply")).arg(pintle());
+    program::run(command, "", TIMEOUT).await.assert_success();
+    assert_eq!(dev.ok("GET", &format!("{CONFIG_MAPS}/edited"), "").await.text_at(&["data", "a"]), "1");
+    assert_eq!(dev.status("GET", &format!("{CONFIG_MAPS}/new"), "").await, 404);
+}
+
+#[tokio::test]
+async fn saved_replacement_does_not_undo_a_later_deletion() {
+    let dev = &mut start_dev().await;
+    let path = format!("{SECRETS}/a");
+    let frozen =
+        |value: &str| json!({"metadata": {"name": "a"}, "immutable": true, "stringData": {"key": value}});
+    let since = revision_of(&dev.ok("POST", SECRETS, &frozen("old")).await);
+    send_as(dev, "ci", "DELETE", &path, &json!({})).await;
+    send_as(dev, "ci", "POST", SECRETS, &frozen("new")).await;
+
+    let file = dev.server.kubeconfig().with_file_name("plan.json");
+    let save = format!("revert --user ci --since {since} --delete-created --save-plan {}", file.display());
+    assert_has(&run(dev, &save).await, &["replace Secret default/a"]);
+    delete(dev, &path).await;
+
+    run_with_difference(dev, &format!("revert --plan {} --apply", file.display())).await;
+    assert_eq!(dev.status("GET", &path, "").await, 404);
+}
+
+#[tokio::test]
+async fn plans_of_release_0_4_are_applied_and_keep_out_of_a_later_namespace() {
+    let directory = Directory::new();
+    let Some(earlier) = released("dd422fa", &directory) else { return };
+    let dev = &mut start_dev().await;
+    let save = async |dev: &Dev, line: &str, name: &str| {
+        let mut command = Command::new(&earlier);
+        command.args(line.split(' ')).arg(directory.flag("--save-plan", name));
+        command.arg("--kubeconfig").arg(dev.server.kubeconfig());
+        program::run(command, "", TIMEOUT).await.assert_success();
+        format!("undelete {} --apply", directory.flag("--plan", name))
+    };
+    let path = format!("{SHOP}/secrets/db");
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+    dev.ok("POST", &format!("{SHOP}/secrets"), &secret("db", "first")).await;
+    delete(dev, SHOP).await;
+
+    let of_namespace = save(dev, "undelete namespace/shop", "namespace.json").await;
+    run(dev, &of_namespace).await;
+    assert_eq!(value_of(dev, &path).await, "first");
+
+    // Such a plan has only the times of creation, in whole seconds. The run above has waited for two of them.
+    delete(dev, SHOP).await;
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+    let of_secret = save(dev, "undelete secret/db -n shop", "secret.json").await;
+    assert_has(&run_with_difference(dev, &of_secret).await, &["its namespace was created again"]);
+    assert_eq!(dev.status("GET", &path, "").await, 404);
+}
