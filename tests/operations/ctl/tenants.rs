@@ -119,8 +119,7 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     shell.ok(&format!("echo blue | {remove}; green create configmap last")).await;
     assert_eq!(shell.ok("pintle ctl get /blue/ --prefix; pintle ctl user list").await, "green\nroot\n");
     removed_values_stay_hidden(&shell).await;
-    shell.run("pintle ctl tenant add blue").await.assert_failure("belongs to an earlier tenant");
-    shell.ok("rm tenant-blue.*; pintle ctl tenant add blue").await;
+    shell.ok("pintle ctl tenant add blue").await;
     let earlier = "pintle ctl tenant restore blue --to-revision 100 --yes";
     shell.run(earlier).await.assert_failure("--from-earlier-tenant");
     shell.until(&format!("{restore} 2>&1 | grep 'blue was added after that moment'")).await;
@@ -176,6 +175,63 @@ async fn a_full_storage_admits_only_a_restore_that_deletes() {
     assert_eq!(shell.ok("pintle ctl get /blue/ --prefix --keys-only").await.trim(), "/blue/kept");
 }
 
+#[tokio::test]
+async fn certificate_works_only_for_the_tenant_that_got_it() {
+    if Command::new("openssl").arg("version").output().is_err() {
+        return pintle_tests::skip("install openssl");
+    }
+    let [certificates, storage] = code_blocks(PAGE, "1. Start the storage");
+    let [definitions, enable, archiver] = code_blocks(PAGE, "2. Enable authentication");
+    let shell = Shell { directory: Directory::new(), ports: free_ports(2).unwrap(), definitions };
+    shell.ok(&certificates).await;
+    let _storage = shell.start(&format!("{storage} --disk-reserve-bytes=0"), "storage.log");
+    shell.until("pintle ctl member list | grep 127.0.0.1:2379").await;
+    shell.ok(&enable).await;
+    let _archiver = shell.start(&format!("{archiver} --interval=200ms --dial-timeout=60s"), "archiver.log");
+    shell.until("pintle ctl archive status").await;
+
+    let ctl_of =
+        |owner: &str| format!("pintle ctl --cert {owner}/tenant-blue.crt --key {owner}/tenant-blue.key");
+    let ways_to_end = [
+        ("first", ""),
+        ("second", "pintle ctl tenant remove blue --yes"),
+        ("third", "pintle ctl tenant remove blue --yes; pintle ctl user add blue --no-password"),
+        ("fourth", "pintle ctl user delete blue; pintle ctl del --prefix /blue/"),
+    ];
+    let assert_owner = async |owner: &str, count: usize| {
+        assert_eq!(
+            shell.ok(&format!("{} get /blue/owner --print-value-only", ctl_of(owner))).await.trim(),
+            owner
+        );
+        for (other, _) in ways_to_end[..count].iter().filter(|(other, _)| *other != owner) {
+            for call in ["get /blue/owner", "put /blue/owner other", "lease grant 60"] {
+                shell.run(&format!("{} {call}", ctl_of(other))).await.assert_failure("permission denied");
+            }
+        }
+    };
+
+    let mut revisions = Vec::new();
+    for (index, (owner, end_of_former)) in ways_to_end.into_iter().enumerate() {
+        shell.ok(&format!("{end_of_former}\npintle ctl tenant add blue --cert-dir {owner}")).await;
+        let put = shell.run(&format!("{} put /blue/owner {owner} -w json", ctl_of(owner))).await;
+        revisions.push(crate::support::json_output(put)["header"]["revision"].clone());
+        assert_owner(owner, index + 1).await;
+    }
+
+    // A renewal, and the restore of a removed tenant, keep its certificates.
+    shell.ok("pintle ctl tenant add blue --cert-dir renewed; pintle ctl tenant remove blue --yes").await;
+    let restore =
+        |index: usize| format!("pintle ctl tenant restore blue --to-revision {} --yes", revisions[index]);
+    shell.until(&restore(3)).await;
+    shell.ok(&format!("{} get /blue/owner", ctl_of("renewed"))).await;
+    assert_owner("fourth", 4).await;
+
+    for index in [1, 0] {
+        shell.ok(&format!("{} --from-earlier-tenant", restore(index))).await;
+        assert_owner(ways_to_end[index].0, 4).await;
+    }
+}
+
 /// The tenant is restored while its removal waits at the question.
 async fn overtake_a_removal(shell: &Shell) {
     let put = crate::support::json_output(shell.run("pintle ctl put /blue/restored 1 -w json").await);
@@ -222,7 +278,7 @@ async fn spare_the_next_owner(shell: &Shell, command: &str) {
         "rm -f asked
         {{
             until grep -qs 'to go on' asked; do sleep 0.1; done
-            {{ pintle ctl tenant remove blue --yes; rm tenant-blue.*; pintle ctl tenant add blue; pintle ctl put /blue/new 1; }} >&2
+            {{ pintle ctl tenant remove blue --yes; pintle ctl tenant add blue; pintle ctl put /blue/new 1; }} >&2
             echo blue
         }} | pintle ctl tenant {command} 2>asked || {{ cat asked >&2; false; }}"
     );

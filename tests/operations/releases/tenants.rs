@@ -66,6 +66,34 @@ async fn members_are_upgraded_and_downgraded() {
 }
 
 #[tokio::test]
+async fn name_is_used_again_only_when_all_members_are_upgraded() {
+    let directory = Directory::new();
+    let Some(old) = released(PREVIOUS_RELEASE, &directory) else { return };
+    let plan = Plan::new(2, "tenants");
+    let flags = ["--initial-cluster", &plan.initial_cluster(), "--bcrypt-cost=4"];
+    let start = |program: &Path, index: usize| {
+        plan.start_program(program, index, &directory.path().join(index.to_string()), &flags)
+    };
+    let (_upgraded, behind) = (start(pintle(), 0), start(&old, 1));
+    plan.healthy().await;
+    for line in ["user add root:secret", "auth enable"] {
+        plan.ctl(line).await.assert_success();
+    }
+
+    let add = "tenant add blue --no-certificate --allow-open-peer-urls";
+    for line in [add, "tenant remove blue --yes"] {
+        run_as("root", &plan.clients[1], line).await.assert_success();
+    }
+    run_as("root", &plan.clients[0], add).await.assert_failure("would accept its certificates");
+
+    behind.stop().await;
+    let _second = start(pintle(), 1);
+    wait_until_healthy(&plan.clients.join(",")).await;
+    let added = run_as("root", &plan.clients[0], add).await;
+    assert!(added.code == Some(0) && added.stderr.contains("/O=pintle:tenant:"), "{added:#?}");
+}
+
+#[tokio::test]
 async fn data_directory_opens() {
     // Without its state database, the member reads the snapshot and the log.
     for (writer, has_state) in WRITERS.into_iter().flat_map(|writer| [(writer, true), (writer, false)]) {

@@ -2,7 +2,7 @@
 //! the Leases, health checks and watches of all its users on the connection that also carries a flood of large writes.
 
 use crate::node::Node;
-use crate::node::tenants::Limit;
+use crate::node::tenants::{ClientCertificate, Limit};
 use parking_lot::Mutex;
 use pintle_flowcontrol::Flow;
 use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory, Part, RequestMemory};
@@ -25,8 +25,7 @@ const USER_SHARE: usize = 5;
 pub(crate) struct ConnectionInfo {
     /// `None` on a listener without a memory budget.
     pub(crate) client: Option<Client>,
-    /// The Common Name of the client's certificate. It is empty without a certificate.
-    pub(crate) certificate_name: Arc<str>,
+    pub(crate) certificate: Arc<ClientCertificate>,
 }
 
 /// Memory of a client's connection.
@@ -74,27 +73,32 @@ impl ClientFlows {
 /// The flows of a listener's clients, by the names of their certificates. Otherwise a tenant with a thousand connections
 /// would count as a thousand modest clients.
 #[derive(Debug, Default)]
-pub(crate) struct FlowsByName(Mutex<HashMap<String, Weak<ClientFlows>>>);
+pub(crate) struct FlowsByName(Mutex<HashMap<Arc<ClientCertificate>, Weak<ClientFlows>>>);
 
 impl FlowsByName {
     /// The flows for a new connection. One without a certificate has its own.
-    pub(crate) fn join(&self, node: &Node, certificate_name: &Arc<str>, address: IpAddr) -> Arc<ClientFlows> {
+    pub(crate) fn join(
+        &self,
+        node: &Node,
+        certificate: &Arc<ClientCertificate>,
+        address: IpAddr,
+    ) -> Arc<ClientFlows> {
         let rights = node.rights();
-        if certificate_name.is_empty() || !rights.is_enabled() {
+        if certificate.name.is_empty() || !rights.is_enabled() {
             return Arc::new(ClientFlows::new(&address.to_string(), None));
         }
 
-        let is_restricted = matches!(rights.restrictions(certificate_name), Ok(Some(_)));
+        let is_restricted = matches!(rights.restrictions(&certificate.name), Ok(Some(_)));
         let mut by_name = self.0.lock();
-        let known = by_name.get(&**certificate_name).and_then(Weak::upgrade);
+        let known = by_name.get(certificate).and_then(Weak::upgrade);
         if let Some(flows) = known.filter(|flows| flows.restricted.is_some() == is_restricted) {
             return flows;
         }
 
-        let restricted = is_restricted.then(|| node.for_user(Arc::clone(certificate_name)));
-        let flows = Arc::new(ClientFlows::new(certificate_name, restricted));
+        let restricted = is_restricted.then(|| node.for_certificate(Arc::clone(certificate)));
+        let flows = Arc::new(ClientFlows::new(&certificate.name, restricted));
         by_name.retain(|_, flows| flows.strong_count() > 0);
-        by_name.insert(certificate_name.to_string(), Arc::downgrade(&flows));
+        by_name.insert(Arc::clone(certificate), Arc::downgrade(&flows));
         flows
     }
 }

@@ -319,7 +319,7 @@ fn has_subject(certificate: &X509Certificate<'_>, spec: &CertificateSpec) -> boo
     };
 
     name == Some(spec.common_name.as_str())
-        && organization == spec.organization
+        && organization == spec.organization.as_deref()
         && spec.names.iter().all(has_name)
         && spec.addresses.iter().all(has_address)
 }

@@ -11,7 +11,7 @@ pub struct CertificateSpec {
     /// Common name (CN): the user name.
     pub common_name: String,
     /// Organization (O): the group.
-    pub organization: Option<&'static str>,
+    pub organization: Option<String>,
     /// DNS names of a server; empty for a client.
     pub names: Vec<String>,
     /// IP addresses of a server; empty for a client.
@@ -60,10 +60,10 @@ impl CertificateSpec {
     }
 
     /// Client certificate of a user, who may be in a group.
-    pub fn client(common_name: &str, organization: impl Into<Option<&'static str>>) -> CertificateSpec {
+    pub fn client<'a>(common_name: &str, organization: impl Into<Option<&'a str>>) -> CertificateSpec {
         CertificateSpec {
             common_name: common_name.to_owned(),
-            organization: organization.into(),
+            organization: organization.into().map(str::to_owned),
             names: Vec::new(),
             addresses: Vec::new(),
             peer: false,
@@ -84,7 +84,7 @@ impl CertificateSpec {
         params.subject_alt_names.extend(self.addresses.iter().copied().map(SanType::IpAddress));
 
         params.distinguished_name = DistinguishedName::new();
-        if let Some(organization) = self.organization {
+        if let Some(organization) = self.organization.as_deref() {
             params.distinguished_name.push(DnType::OrganizationName, organization);
         }
         params.distinguished_name.push(DnType::CommonName, self.common_name.as_str());

@@ -3,6 +3,7 @@
 use super::Service;
 use super::interceptor::{Needs, wants_leader};
 use crate::node::NodeError;
+use crate::node::tenants::CHECKS_IDS;
 use crate::state_machine::auth::{AuthError, ROOT, Rights};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,6 +15,7 @@ use pintle_wire::pintle::command::auth_change::Change;
 use pintle_wire::pintle::tenants::tenants_server::Tenants;
 use pintle_wire::pintle::tenants::{ChangeRequest, ChangeResponse, GetRequest, GetResponse, change_request};
 use std::sync::Arc;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, async_trait};
 
 type Reply<T> = Result<Response<T>, Status>;
@@ -52,7 +54,7 @@ impl Auth for Service {
             self.check_stream_admission(wants_leader(request.metadata()))?;
         }
         // The request may carry the expired token that it replaces, so only its certificate is read.
-        let connected = self.node.for_user(self.credentials(&request).certificate_name);
+        let connected = self.node.for_certificate(self.credentials(&request).certificate);
         let pb::AuthenticateRequest { name, password } = request.into_inner();
         let token = connected.log_in(name, password).await?;
         Ok(Response::new(pb::AuthenticateResponse { header: self.header(), token }))
@@ -179,13 +181,15 @@ impl Tenants for Service {
         let state = self.read_as_root(request).await?.state().clone();
         let usage = state.tenants.iter().map(|tenant| self.node.tenant_usage(tenant)).collect();
         let open_peer_urls = self.options.open_peer_urls.unwrap_or_default().to_owned();
-        Ok(Response::new(GetResponse {
+        let mut response = Response::new(GetResponse {
             state: Some(state),
             usage,
             open_peer_urls,
             has_certificate_users: Some(self.options.has_certificate_users),
             guards_tenants: true,
-        }))
+        });
+        response.metadata_mut().insert(CHECKS_IDS, MetadataValue::from_static("true"));
+        Ok(response)
     }
 
     async fn change(&self, request: Request<ChangeRequest>) -> Reply<ChangeResponse> {

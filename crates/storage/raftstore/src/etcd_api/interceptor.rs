@@ -6,7 +6,7 @@
 
 use super::Service;
 use crate::call_memory::ConnectionInfo;
-use crate::node::tenants::CONDITION_METADATA;
+use crate::node::tenants::{CONDITION_METADATA, ClientCertificate};
 use crate::node::{Node, NodeError};
 use pintle_wire::etcdserverpb::{Compare, TxnRequest};
 use prost::Message;
@@ -35,7 +35,7 @@ pub(super) enum Needs {
 #[derive(Clone)]
 pub(super) struct Credentials {
     token: Option<AsciiMetadataValue>,
-    pub(super) certificate_name: Arc<str>,
+    pub(super) certificate: Arc<ClientCertificate>,
 }
 
 impl Service {
@@ -87,8 +87,8 @@ impl Service {
         // A JSON gateway sends the requests of all its clients with its own certificate.
         let has_user = self.options.has_certificate_users && !metadata.contains_key("grpcgateway-accept");
         let connection = request.extensions().get::<ConnectionInfo>().filter(|_| has_user);
-        let certificate_name = connection.map(|connection| Arc::clone(&connection.certificate_name));
-        Credentials { token, certificate_name: certificate_name.unwrap_or_default() }
+        let certificate = connection.map(|connection| Arc::clone(&connection.certificate));
+        Credentials { token, certificate: certificate.unwrap_or_default() }
     }
 
     /// Returns the node that acts for a client. A stream calls this for each message, because a token may have ended.
@@ -100,16 +100,15 @@ impl Service {
             self.node.require_first_revision().await?;
         }
 
-        let user = match &credentials.token {
-            Some(token) if self.node.rights().is_enabled() => {
-                let token = token.as_bytes().strip_prefix(b"Bearer ").unwrap_or(token.as_bytes());
-                let connected = self.node.for_user(Arc::clone(&credentials.certificate_name));
-                Box::pin(connected.token_user(token, self.options.token_ttl)).await?.into()
-            }
-            _ => Arc::clone(&credentials.certificate_name),
-        };
+        let mut node = self.node.for_certificate(Arc::clone(&credentials.certificate));
+        if let Some(token) = &credentials.token
+            && self.node.rights().is_enabled()
+        {
+            let token = token.as_bytes().strip_prefix(b"Bearer ").unwrap_or(token.as_bytes());
+            let user = Box::pin(node.token_user(token, self.options.token_ttl)).await?;
+            node = self.node.for_user(user.into());
+        }
 
-        let node = self.node.for_user(user);
         match needs {
             Needs::Permissions => {}
             Needs::Identity => node.authorize(|state, user| state.rights.check_identified(user)).await?,

@@ -86,10 +86,10 @@ pub enum NodeError {
         /// The limit.
         limit: Limit,
     },
-    /// A new tenant would show an empty cluster to the clients of a removed one.
+    /// A tenant whose clients still run was probably removed by mistake. A member of 0.4 would show them an empty cluster.
     #[error(
-        "pintle: clients of the removed tenant with this name are still connected, and would see an empty cluster; \
-         bring it back with `pintle ctl tenant restore`, or stop them and revoke their certificate"
+        "pintle: clients of the removed tenant with this name are still connected; \
+         bring it back with `pintle ctl tenant restore`, or stop them"
     )]
     RemovedTenantInUse,
     /// Data on this member's disk is damaged. The member restarts to repair it.

@@ -78,6 +78,8 @@ pub struct Node {
     /// The user whose rights the requests have. `None` for the member itself.
     user: Option<Arc<str>>,
     account: Option<Arc<auth::accounts::Account>>,
+    /// Set if a certificate has named the user, and no token.
+    certificate: Option<Arc<tenants::ClientCertificate>>,
 }
 
 #[derive(Debug)]

@@ -312,6 +312,7 @@ impl Node {
             stop,
             user: None,
             account: None,
+            certificate: None,
         };
 
         node.run(inner.consensus.submit_proposals());

@@ -4,6 +4,7 @@ use super::authority::AuthorityFilter;
 use super::listener::{Listener, Listening};
 use crate::call_memory::{Client, ConnectionInfo, FlowsByName};
 use crate::node::Node;
+use crate::node::tenants::ClientCertificate;
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream::{self, Stream, StreamExt};
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
@@ -41,7 +42,7 @@ pub(super) struct Connection {
     authority_filter: Option<Box<AuthorityFilter>>,
     /// `None` on a listener without a memory budget.
     client: Option<Client>,
-    certificate_name: Arc<str>,
+    certificate: Arc<ClientCertificate>,
     /// Completes when the budget closes the connection.
     closing: Option<Fuse<BoxFuture<'static, ()>>>,
 }
@@ -50,20 +51,20 @@ impl Connection {
     fn new(
         stream: Box<dyn Duplex>,
         address: IpAddr,
-        certificate_name: Arc<str>,
+        certificate: Arc<ClientCertificate>,
         memory: Option<&ListenerMemory>,
     ) -> Result<Connection, NoMemory> {
         let mut connection = Connection {
             stream,
             authority_filter: Some(Box::default()),
             client: None,
-            certificate_name,
+            certificate,
             closing: None,
         };
 
         if let Some(ListenerMemory { budget, flows, node }) = memory {
             let open = budget.connect()?;
-            let flows = flows.join(node, &connection.certificate_name, address);
+            let flows = flows.join(node, &connection.certificate, address);
             connection.client = Some(Client { connection: Arc::clone(open.memory()), flows });
             connection.closing = Some(async move { open.memory().closing().await }.boxed().fuse());
         }
@@ -189,10 +190,11 @@ impl Accepting {
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
                 Ok(Ok(stream)) => {
                     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-                    let name = common_name(chain).unwrap_or_default();
+                    let certificate = Arc::new(client_certificate(chain).unwrap_or_default());
                     let tracked = tls.track(chain);
                     let stream = tracked.guard(stream);
-                    pass_on(&ready, Connection::new(Box::new(stream), client, name, memory.as_ref())).await
+                    pass_on(&ready, Connection::new(Box::new(stream), client, certificate, memory.as_ref()))
+                        .await
                 }
                 Ok(Err(error)) => log_failed_handshake(client, &url, &error),
                 Err(_) => tracing::debug!(%client, %url, "connection closed: TLS handshake timed out"),
@@ -201,10 +203,11 @@ impl Accepting {
     }
 }
 
-/// The Common Name of a client's certificate, which the handshake has verified.
-fn common_name(chain: &[CertificateDer<'static>]) -> Option<Arc<str>> {
+/// The subject of a client's certificate, which the handshake has verified.
+fn client_certificate(chain: &[CertificateDer<'static>]) -> Option<ClientCertificate> {
     let certificate = Certificate::parse(chain.first()?.clone()).ok()?;
-    Some(certificate.subject().common_name.as_str().into())
+    let subject = certificate.subject();
+    Some(ClientCertificate::new(&subject.common_name, &subject.organizations))
 }
 
 /// Hands a connection to the server.
@@ -220,7 +223,7 @@ impl Connected for Connection {
     type ConnectInfo = ConnectionInfo;
 
     fn connect_info(&self) -> ConnectionInfo {
-        ConnectionInfo { client: self.client.clone(), certificate_name: self.certificate_name.clone() }
+        ConnectionInfo { client: self.client.clone(), certificate: self.certificate.clone() }
     }
 }
 

@@ -2,8 +2,8 @@
 
 use super::fence::LastCommand;
 use super::{
-    Access, access, change, find, get, grant_access, page, read_rights, require_guarding_member, status,
-    value_of,
+    Access, access, change, find, get, grant_access, identity, page, read_rights, require_guarding_member,
+    status, value_of,
 };
 use crate::ctl::args::ConnectionArgs;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
@@ -15,7 +15,7 @@ use pintle_command::pki::{self, Authority, CertificateSpec};
 use pintle_command::terminal::printable;
 use pintle_meta::quantity::Quantity;
 use pintle_raftstore::node::NodeError;
-use pintle_raftstore::node::tenants::closed_key;
+use pintle_raftstore::node::tenants::{closed_key, removed_key};
 use pintle_raftstore::state_machine::auth::{ROOT, Rights};
 use pintle_storage::Txn;
 use pintle_wire::etcdserverpb as pb;
@@ -79,6 +79,14 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     }
     check_unused(&mut connection, &rights, args).await?;
 
+    // Kamaji and `user delete` end a tenant without the record of a removal.
+    let known = rights.tenant(name.as_bytes());
+    let is_abandoned =
+        known.is_some() && rights.user(name).is_none() && page(&mut connection, name, None).await?.count == 0;
+    if is_abandoned || (known.is_none() && value_of(&mut connection, removed_key(name)).await?.is_some()) {
+        identity::require_checking_members(cluster, name).await?;
+    }
+
     let is_only_limit =
         has_access && args.limit.is_some() && args.issuer.is_none() && args.issuer_key.is_none();
     let authority = match (!args.no_certificate).then(|| authority(flags, args)).transpose() {
@@ -89,7 +97,7 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
         loaded => loaded?,
     };
 
-    let current = rights.tenant(name.as_bytes());
+    let current = known.filter(|_| !is_abandoned);
     let mut tenant = current.cloned().unwrap_or(Tenant { name: name.clone(), ..Tenant::default() });
     tenant.limit_bytes = args.limit.unwrap_or(tenant.limit_bytes);
 
@@ -97,6 +105,9 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     let needs_grant = access(&rights, name) != Access::Prefix;
     if current != Some(&tenant) || needs_grant {
         let fence = last_command.take_over(&mut connection, Txn::new()).await?;
+        if is_abandoned {
+            change(&mut connection, &fence, Change::Delete(name.clone())).await?;
+        }
         // The limit comes first, so the tenant never has access without it.
         change(&mut connection, &fence, Change::Put(tenant)).await?;
         // A change of the limit must not bring back a user that Kamaji has deleted in the meantime.
@@ -109,7 +120,13 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     }
     warn_of_weak_isolation(&mut connection, name).await?;
 
-    let spec = CertificateSpec::client(name, None);
+    let organization = identity::organization(&mut connection, name).await?;
+    if let Some(organization) = &organization {
+        errln!(
+            "note: a former tenant had this name, so a certificate needs the subject /O={organization}/CN={name}"
+        );
+    }
+    let spec = CertificateSpec::client(name, organization.as_deref());
     let issue = |authority: Authority| authority.issued(&format!("tenant-{name}"), &spec, clock::now());
     let files = authority.map(issue).transpose()?;
 
@@ -175,15 +192,6 @@ async fn check_state(connection: &mut Connection, rights: &Rights, name: &str) -
 async fn check_unused(connection: &mut Connection, rights: &Rights, args: &AddArgs) -> Result<(), Failure> {
     let name = &args.name;
     let has_user = rights.user(name).is_some();
-
-    let certificate = args.cert_dir.join(format!("tenant-{name}.crt"));
-    if !has_user && certificate.exists() {
-        return Err(Failure::with_help(
-            format!("{} belongs to an earlier tenant, which would get access again", certificate.display()),
-            "`pintle ctl tenant restore` brings that tenant back; for a new one, revoke the certificate with \
-             `pintle ctl revoke` and delete its files, or choose another name",
-        ));
-    }
 
     // A tenant without a user is left by an interrupted command. It has keys only if that was a removal.
     let is_new = find(rights, name).is_err();

@@ -7,6 +7,7 @@
 mod add;
 mod closed;
 mod fence;
+mod identity;
 mod owner;
 mod remove;
 mod restore;

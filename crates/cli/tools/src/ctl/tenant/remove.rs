@@ -48,8 +48,7 @@ pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Re
     change(&mut connection, fence, Change::Delete(name.into())).await?;
     closed.finish(&mut connection).await?;
 
-    outln!("Tenant {name} removed. Its certificate would work again for a new tenant with this name,");
-    outln!("unless you revoke it with `pintle ctl revoke`. `pintle ctl tenant restore` brings it back.");
+    outln!("Tenant {name} removed. `pintle ctl tenant restore` brings it back.");
     Ok(())
 }
 

@@ -6,8 +6,8 @@ use super::closed::Closed;
 use super::fence::{Fence, LastCommand};
 use super::owner::{Owner, removed_tenant};
 use super::{
-    Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, page, prefix_permission, read_rights,
-    require_guarding_member, status,
+    Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, identity, page, prefix_permission,
+    read_rights, require_guarding_member, status,
 };
 use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::auth::call;
@@ -20,7 +20,7 @@ use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, progress_bar};
 use pintle_encryption::KeyName;
-use pintle_raftstore::node::tenants::{closed_key, removed_key};
+use pintle_raftstore::node::tenants::{closed_key, id_prefix, removed_key};
 use pintle_raftstore::state_machine::auth::Rights;
 use pintle_storage::etcd::messages::txn_request;
 use pintle_storage::{Error, LeaseId, Op, Txn};
@@ -90,7 +90,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
             "choose a later moment, or set --from-earlier-tenant if both are the same",
         ));
     }
-    let archived = read(&reader, &moment, name).await?;
+    let (archived, id_keys) = read(&reader, &moment, name).await?;
     check_space(&mut connection, &tenant, &archived, &moment).await?;
     name_encryption_keys(&archived);
 
@@ -109,7 +109,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
         "if `pintle ctl tenant list` keeps showing no access for {name}, repeat the restore with {flags}; if that \
          can't succeed, see \"Give up a restore\" in docs/operations/tenants.md"
     );
-    replace(connection, closed, tenant, archived, &moment)
+    replace(connection, closed, tenant, archived, id_keys, &moment)
         .await
         .map_err(|error| Failure::with_help(error, &help))
 }
@@ -219,11 +219,13 @@ fn name_encryption_keys(records: &Records) {
     }
 }
 
-/// Reads all keys of the tenant into memory, so that a damaged archive is noticed before anything changes.
-async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, Failure> {
+/// Reads all keys of the tenant into memory, so that a damaged archive is noticed before anything changes. Also returns
+/// the key of its ID, if it had one.
+async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<(Records, Vec<Bytes>), Failure> {
     let prefix = prefix_permission(name).key;
     let closed = closed_key(name);
-    let is_own = |directory: &[u8]| directory.starts_with(&prefix);
+    let ids = id_prefix(name);
+    let is_own = |directory: &[u8]| directory.starts_with(&prefix) || directory == ids;
     let mut records = Records::new();
     let mut add = |record: Record| {
         let record = record.detached();
@@ -246,10 +248,12 @@ async fn read(reader: &Reader, moment: &Moment, name: &str) -> Result<Records, F
             &format!("--to-revision {} is the last moment before that", record.create_revision - 1),
         ));
     }
+    let id_keys = records.keys().filter(|key| key.starts_with(&ids)).cloned().collect();
+    records.retain(|key, _| key.starts_with(&prefix));
     if records.is_empty() {
         return Err(failed(format!("{name} had no keys at {moment}\nhelp: check the time and the archive")));
     }
-    Ok(records)
+    Ok((records, id_keys))
 }
 
 async fn replace(
@@ -257,6 +261,7 @@ async fn replace(
     closed: Closed,
     tenant: Tenant,
     archived: Records,
+    id_keys: Vec<Bytes>,
     moment: &Moment,
 ) -> Result<(), Failure> {
     let name = &tenant.name;
@@ -275,13 +280,20 @@ async fn replace(
     let changes = differences(&mut connection, name, archived).await?;
     let count = changes.len();
     write(&mut connection, fence, changes).await?;
+    let is_earlier_tenant = moment.position.revision < tenant.created_revision;
+    if is_earlier_tenant {
+        identity::restore(&mut connection, fence, name, id_keys).await?;
+        errln!(
+            "note: {name} accepts the certificates that it had then; `pintle ctl tenant add {name}` issues one"
+        );
+    }
     // The put makes a new revision. The events of the last one have the replaced values, which may be another owner's.
     fence.write(&mut connection, Txn::new().then(Op::put(removed_key(name), ""))).await?;
     fence.write(&mut connection, Txn::new().then(Op::delete(removed_key(name)))).await?;
 
     let mut tenant = find(&read_rights(&mut connection).await?, name)?.clone();
     tenant.oldest_revision = connection.current_revision().await.map_err(failed)?.cast_unsigned();
-    if moment.position.revision < tenant.created_revision {
+    if is_earlier_tenant {
         // The name has gone back to an earlier owner, so the time in between is somebody else's.
         tenant.created_revision = tenant.oldest_revision;
     }

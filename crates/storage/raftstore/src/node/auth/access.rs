@@ -6,6 +6,7 @@
 use crate::key_index::Span;
 use crate::node::auth::accounts::is_only_call;
 use crate::node::requests::propose::AppliedCommand;
+use crate::node::tenants::ClientCertificate;
 use crate::node::{Node, Result};
 use crate::state_machine::auth::{AuthError, Permissions, Rights};
 use crate::state_machine::{State, operations};
@@ -33,12 +34,27 @@ impl Node {
     /// Returns a node whose requests have the rights of `user`. The empty name stands for an anonymous client.
     pub fn for_user(&self, user: Arc<str>) -> Node {
         let account = self.store().with_state(|state| self.inner.accounts.open(&state.rights, &user));
-        Node { user: Some(user), account, ..self.clone() }
+        Node { user: Some(user), account, certificate: None, ..self.clone() }
+    }
+
+    /// Returns a node for the user of a certificate. While the name belongs to another tenant, it has no rights.
+    pub(crate) fn for_certificate(&self, certificate: Arc<ClientCertificate>) -> Node {
+        let account = self.store().with_state(|state| {
+            // The clients of a former tenant must not take the turns of the present one.
+            let payer = if state.is_foreign(&certificate) { &Arc::default() } else { &certificate.name };
+            self.inner.accounts.open(&state.rights, payer)
+        });
+        Node {
+            user: Some(Arc::clone(&certificate.name)),
+            account,
+            certificate: Some(certificate),
+            ..self.clone()
+        }
     }
 
     /// Returns a node that has no rights while authentication is enabled, and uses nobody's account.
     pub(crate) fn without_rights(self) -> Node {
-        Node { user: Some(Arc::default()), account: None, ..self }
+        Node { user: Some(Arc::default()), account: None, certificate: None, ..self }
     }
 
     /// The users, roles and tenants that this member has applied.
@@ -52,7 +68,9 @@ impl Node {
         let verdict = self.store().with_state(|state| {
             let is_closed =
                 self.account.as_ref().is_some_and(|account| state.has_key(account.closed_key.clone()));
-            if is_closed { Err(AuthError::PermissionDenied) } else { check(state, user) }
+            let is_foreign =
+                self.certificate.as_ref().is_some_and(|certificate| state.is_foreign(certificate));
+            if is_closed || is_foreign { Err(AuthError::PermissionDenied) } else { check(state, user) }
         });
         Ok(verdict?)
     }

@@ -98,7 +98,7 @@ impl Node {
     }
 }
 
-fn random_bytes<const LENGTH: usize>() -> Result<[u8; LENGTH]> {
+pub(in crate::node) fn random_bytes<const LENGTH: usize>() -> Result<[u8; LENGTH]> {
     let mut bytes = [0; LENGTH];
     aws_lc_rs::rand::fill(&mut bytes)
         .map_err(|_| Error::NotApplied(Reason::Unavailable("the system has no random numbers".into())))?;

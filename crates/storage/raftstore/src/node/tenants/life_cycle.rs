@@ -136,6 +136,10 @@ impl Node {
             return Err(NodeError::RemovedTenantInUse);
         }
 
+        if exists(removed_key(name)) {
+            self.renew_tenant_id(name).await?;
+        }
+
         // This write only makes a new revision. The last one may be the deletion of an earlier tenant's keys, whose
         // events have the previous values.
         let ignore_value = exists(removed_key(name));
