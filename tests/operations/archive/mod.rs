@@ -1,5 +1,7 @@
 //! `pintle ctl archive` and `snapshot restore --from`, with real members, etcd, `pintle dev` and an S3 server.
 
+mod buckets;
+mod expiry;
 mod faults;
 mod history;
 mod members;

@@ -176,7 +176,7 @@ impl EmbeddedNode {
             tracing::warn!(%error, "the embedded storage does not respond yet; the API server is not ready");
         }
 
-        self.serving.spawn(history::keep(self.node.clone(), config.history, self.stop.clone()));
+        self.serving.spawn(history::run(self.node.clone(), config.history, self.stop.clone()));
 
         let mut urls = Vec::new();
         if let Some(socket) = socket(&self.directory) {

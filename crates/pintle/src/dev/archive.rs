@@ -19,8 +19,18 @@ const SETTINGS: Settings = Settings {
 
 impl Prepared<'_> {
     /// Opens the archive in `directory`, and generates its key if that is missing. `None` if there is to be none.
+    /// `--no-archive` also deletes an earlier archive, unless this run does not use the storage that it belongs to.
     pub(super) fn archive(&self, directory: &Path) -> Result<Option<Archive>, Failure> {
         if !self.args.has_archive() {
+            let uses_stored_objects = !self.args.in_memory && !self.user_flags.has("etcd-servers");
+            if uses_stored_objects && directory.exists() {
+                match self.directory.remove(directory) {
+                    Ok(()) => tracing::warn!("--no-archive is set; the archive of earlier starts is deleted"),
+                    Err(failure) => {
+                        tracing::error!(%failure, "deleting the archive of earlier starts failed")
+                    }
+                }
+            }
             return Ok(None);
         }
 

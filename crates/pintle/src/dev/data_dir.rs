@@ -98,7 +98,8 @@ impl DataDir {
         self.path.join(UNFINISHED_COPY_DIRECTORY)
     }
 
-    fn remove(&self, path: &Path) -> Result<(), Failure> {
+    /// Deletes a directory below this one, if it exists.
+    pub(super) fn remove(&self, path: &Path) -> Result<(), Failure> {
         let removed = self.path.join(REMOVED_DIRECTORY);
         let ignore_not_found = |result: std::io::Result<()>| match result {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

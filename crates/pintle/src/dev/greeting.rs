@@ -57,6 +57,10 @@ See each stage of a request, see who has changed what, and undo a deletion:
 
 ";
 
+/// Line that says what the archive keeps.
+pub(super) const HISTORY_NOTICE: &str =
+    "\nHistory is on, so deleted Secrets stay on the disk for a day. --no-archive deletes it.\n";
+
 /// Lines with the kubeconfig files of the users besides the administrator.
 pub(super) fn users(directory: &DataDir) -> String {
     let mut text =

@@ -113,7 +113,8 @@ pub(crate) struct DevArgs {
     /// ClusterRoles
     #[arg(long)]
     no_controllers: bool,
-    /// Don't keep an archive of all changes in --data-dir, which covers up to a day and 128 MiB
+    /// Don't keep an archive of all changes in --data-dir, which covers up to a day and 128 MiB; an existing one is
+    /// deleted
     #[arg(long, hide_short_help = true)]
     no_archive: bool,
     /// Record requests in audit.log in --data-dir, with the bodies of writes, except those that may have
@@ -329,6 +330,9 @@ impl Prepared<'_> {
         if self.copy.is_none() {
             details += greeting::OWN_COMMANDS;
             details += &greeting::users(&self.directory);
+        }
+        if self.args.has_archive() {
+            details += greeting::HISTORY_NOTICE;
         }
         if self.faults.is_some() {
             details += "\nThis server injects API faults. `kubectl get --raw /debug/faults` lists them.\n";

@@ -194,7 +194,8 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     (
         "embedded-storage-history-retention",
-        "Time for which the embedded storage keeps all changes for `pintle history`, `undelete` and `revert`, such as 24h; 0 keeps none",
+        "Time for which the embedded storage keeps all changes for `pintle history`, `undelete` and `revert`, such as 24h; 0 deletes \
+         its history; if not set, it records nothing, and an existing history expires",
     ),
     (
         "embedded-storage-history-max-bytes",

@@ -36,7 +36,7 @@ const OWN: [(&str, &str, &str, &str); 25] = [
     ("Etcd", "embedded-storage-trusted-ca-file", "string", ""),
     ("Etcd", "embedded-storage-client-crl-file", "string", ""),
     ("Etcd", "embedded-storage-state-cache-bytes", "int", "4194304"),
-    ("Etcd", "embedded-storage-history-retention", "duration", "0s"),
+    ("Etcd", "embedded-storage-history-retention", "duration", ""),
     ("Etcd", "embedded-storage-history-max-bytes", "int", "8589934592"),
     ("Etcd", "watch-history-bytes", "int", ""),
     ("Etcd", "archive-url", "string", ""),

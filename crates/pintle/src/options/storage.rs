@@ -6,7 +6,7 @@ mod watch_cache_sizes;
 use super::read::{bytes, duration};
 use super::{ClientUrlTls, EmbeddedStorage, OptionErrors, StorageBackend, StorageOptions};
 use crate::flags::FlagValues;
-use pintle_archive::HistoryLimits;
+use crate::storage::history::HistorySetting;
 use pintle_command::etcd::{EtcdServers, storage_prefix};
 use pintle_config::StoredAs;
 use pintle_raftstore::node::cluster_version_limit;
@@ -80,14 +80,17 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
                 client_urls,
                 cache_bytes: errors.take(bytes(flags, "embedded-storage-state-cache-bytes")),
                 max_cluster_version: errors.take(max_cluster_version(flags)),
-                history: HistoryLimits {
-                    retention: errors.take(duration(flags, "embedded-storage-history-retention")),
-                    max_bytes: errors.take(bytes(flags, "embedded-storage-history-max-bytes")),
-                },
+                history: history(flags, errors),
                 tls,
             })
         }
     }
+}
+
+fn history(flags: &FlagValues, errors: &mut OptionErrors) -> HistorySetting {
+    const FLAG: &str = "embedded-storage-history-retention";
+    let retention = flags.has(FLAG).then(|| errors.take(duration(flags, FLAG)));
+    HistorySetting::new(retention, errors.take(bytes(flags, "embedded-storage-history-max-bytes")))
 }
 
 /// `--embedded-storage-max-cluster-version`.
@@ -205,7 +208,7 @@ mod tests {
             max_cluster_version: None,
             client_urls: Vec::new(),
             cache_bytes: 4 << 20,
-            history: HistoryLimits { retention: Duration::ZERO, max_bytes: 8 << 30 },
+            history: HistorySetting::Unset,
             tls: None,
         };
         assert_eq!(

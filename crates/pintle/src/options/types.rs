@@ -1,7 +1,7 @@
 //! Options as plain values. Those that the API server takes unchanged are its own types.
 
 use crate::span_export::SpanExportOptions;
-use pintle_archive::HistoryLimits;
+use crate::storage::history::HistorySetting;
 use pintle_command::etcd::EtcdServers;
 use pintle_config::{
     AdmissionConfig, AggregationConfig, AuditConfig, AuthenticationConfig, AuthorizationConfig, Cidr,
@@ -187,8 +187,8 @@ pub(crate) struct EmbeddedStorage {
     pub(crate) cache_bytes: u64,
     /// Limit of the cluster version.
     pub(crate) max_cluster_version: Option<NonZeroU32>,
-    /// Bounds of its history.
-    pub(crate) history: HistoryLimits,
+    /// Whether it keeps a history, and the bounds of that.
+    pub(crate) history: HistorySetting,
     /// TLS files of the `https://` URLs; set if there are any.
     pub(crate) tls: Option<ClientUrlTls>,
 }

@@ -110,9 +110,10 @@ pub(crate) struct StorageArgs {
     /// it
     #[arg(long, value_name = "BYTES", default_value = "0", value_parser = unsigned)]
     pub(super) quota_backend_bytes: u64,
-    /// Time for which this member keeps all changes for `pintle history`, `undelete` and `revert`, such as 24h; 0 keeps none
-    #[arg(long, value_name = "DURATION", default_value = "0", value_parser = duration)]
-    pub(super) history_retention: Duration,
+    /// Time for which this member keeps all changes for `pintle history`, `undelete` and `revert`, such as 24h; 0 deletes
+    /// its history; if not set, it records nothing, and an existing history expires
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub(super) history_retention: Option<Duration>,
     /// Size at which the oldest history is dropped early, in bytes; 0 means that only the free disk space limits it
     #[arg(long, value_name = "BYTES", default_value_t = 8 << 30)]
     pub(super) history_max_bytes: u64,

@@ -1,11 +1,12 @@
 //! The history that a member keeps for undo, in `pintle storage` and in embedded storage.
 
-use pintle_archive::{HistoryDirectory, HistoryLimits, keep_history};
+use pintle_archive::{HistoryDirectory, HistoryLimits, delete_history, expire_history, keep_history};
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::{HistoryFiles, Node};
 use pintle_wire::pintle::history::read_response::Outcome;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 /// Joins the crates `archive` and `raftstore`, which don't know each other.
@@ -18,31 +19,61 @@ impl HistoryFiles for Served {
     }
 }
 
-/// Keeps the history until `stop`, unless its retention is zero. The member must run until this returns.
-pub(crate) async fn keep(node: Node, limits: HistoryLimits, stop: CancellationToken) {
-    let directory = node.history_directory();
-    if limits.retention.is_zero() {
-        if directory.exists() {
-            tracing::warn!(
-                directory = %directory.display(),
-                "history is off, and its files no longer expire; `pintle ctl defrag --purge-history` deletes them"
-            );
-        }
-        return;
-    }
+/// What the flags of a member say about its history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HistorySetting {
+    /// No retention is set, perhaps by mistake. Existing files expire by the retention that wrote them.
+    Unset,
+    /// The retention is 0. Existing files are deleted.
+    Off,
+    On(HistoryLimits),
+}
 
-    let directory = Arc::new(HistoryDirectory::new(&directory));
+impl HistorySetting {
+    pub(crate) fn new(retention: Option<Duration>, max_bytes: u64) -> HistorySetting {
+        match retention {
+            None => HistorySetting::Unset,
+            Some(Duration::ZERO) => HistorySetting::Off,
+            Some(retention) => HistorySetting::On(HistoryLimits { retention, max_bytes }),
+        }
+    }
+}
+
+/// Keeps the history until `stop`, or deletes it. The member must run until this returns.
+pub(crate) async fn run(node: Node, setting: HistorySetting, stop: CancellationToken) {
+    let directory = node.history_directory();
+    let following_setting = async {
+        match setting {
+            HistorySetting::On(limits) => keep(&node, limits, stop).await,
+            HistorySetting::Off | HistorySetting::Unset if !directory.exists() => {}
+            HistorySetting::Off => _ = stop.run_until_cancelled(delete_history(&directory)).await,
+            HistorySetting::Unset => {
+                // Without a quorum, the operator may need these files for a restore.
+                let expiring = async {
+                    super::wait_for_quorum(&node).await;
+                    expire_history(&directory).await;
+                };
+                stop.run_until_cancelled(expiring).await;
+            }
+        }
+    };
+
+    tokio::select! {
+        () = following_setting => {}
+        // The data directory may have been removed, or an operator may be restoring into it.
+        () = node.frozen() => {}
+    }
+}
+
+async fn keep(node: &Node, limits: HistoryLimits, stop: CancellationToken) {
+    let directory = Arc::new(HistoryDirectory::new(&node.history_directory()));
     node.serve_history(Arc::new(Served(Arc::clone(&directory))));
-    if stop.run_until_cancelled(super::wait_for_quorum(&node)).await.is_none() {
+    if stop.run_until_cancelled(super::wait_for_quorum(node)).await.is_none() {
         return;
     }
 
     let storage = Arc::new(Embedded::new(node.clone()));
     let owner = node.clone();
     let make_room = Arc::new(move |bytes| owner.make_room_for_history(bytes));
-    tokio::select! {
-        () = keep_history(directory, storage, limits, make_room, stop) => {}
-        // The data directory may have been removed, or an operator may be restoring into it.
-        () = node.frozen() => {}
-    }
+    keep_history(directory, storage, limits, make_room, stop).await;
 }

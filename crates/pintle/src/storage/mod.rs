@@ -24,7 +24,6 @@ use crate::systemd;
 use crate::telemetry;
 use crate::umask;
 use futures_util::future::join_all;
-use pintle_archive::HistoryLimits;
 use pintle_command::failure::{Failure, failed};
 use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
 use pintle_raftstore::etcd_api;
@@ -180,8 +179,8 @@ impl Member {
             serving: JoinSet::new(),
         };
 
-        let limits = HistoryLimits { retention: args.history_retention, max_bytes: args.history_max_bytes };
-        member.history.spawn(history::keep(member.node.clone(), limits, member.archived.clone()));
+        let setting = history::HistorySetting::new(args.history_retention, args.history_max_bytes);
+        member.history.spawn(history::run(member.node.clone(), setting, member.archived.clone()));
 
         let open_peer_urls = args.open_peer_urls(client_tls.as_ref(), peer_tls.as_ref());
         if let Some(reason) = open_peer_urls

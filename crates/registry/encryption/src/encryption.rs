@@ -2,6 +2,7 @@
 
 use crate::configuration::{ConfigError, ConfigFile};
 use crate::error::DecryptError;
+use crate::key_name::KeyName;
 use crate::keyring::{BUILT_IN, Keyring, covers, parse};
 use crate::measure::sha256;
 use crate::reload::PlainWrites;
@@ -145,6 +146,26 @@ impl Encryption {
 
         unmatched.sort();
         unmatched
+    }
+
+    /// The resource of a storage key or of its directory, if new values of that resource are encrypted.
+    pub fn encrypted_resource(&self, key: &[u8]) -> Option<GroupResource> {
+        let keyring = self.keyring();
+        let resource = keyring.resource_of(key)?;
+        (keyring.unmeasured(&resource).providers[0].name != KeyName::identity()).then_some(resource)
+    }
+
+    /// Whether the file has a key with this name, for any resource.
+    pub fn has_key(&self, key: &KeyName) -> bool {
+        let keyring = self.keyring();
+        let mut providers = keyring.resources().flat_map(|resource| keyring.unmeasured(resource).providers);
+        providers.any(|provider| provider.name == *key)
+    }
+
+    /// Whether the file has this key in the first place for any resource, so that new values get it.
+    pub fn writes_with(&self, key: &KeyName) -> bool {
+        let keyring = self.keyring();
+        keyring.resources().any(|resource| keyring.unmeasured(resource).providers[0].name == *key)
     }
 
     /// `sha256:` and the hash of the configuration file that is in use; empty without one.

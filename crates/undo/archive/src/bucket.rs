@@ -2,32 +2,19 @@
 
 use crate::error::{Error, Result};
 use crate::files::Location;
-use crate::format::FILE_BYTES_MAX;
+use crate::http_client::Client;
 use crate::member::{HistoryDirectory, PACKS};
-use crate::refusal::Refusal;
-use bytes::Bytes;
-use http::StatusCode;
-use http_body_util::BodyExt;
+use http::{StatusCode, Uri};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
-};
 use object_store::local::LocalFileSystem;
 use object_store::prefix::PrefixStore;
-use object_store::{ClientOptions, ObjectStore, PutMode, PutPayload, RetryConfig};
-use pintle_tls::{ClientFiles, ClientTls, DefaultTrust};
-use pintle_transport::{AllowedAddresses, Dialer, FetchOptions, HttpOptions, Redirects};
+use object_store::{ObjectStore, PutMode, PutPayload, RetryConfig};
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
-use tokio::time::timeout;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout of one request, including both bodies.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Few, because the archiver retries, too, and a person waits for the other commands.
 const RETRIES_MAX: usize = 3;
 
@@ -41,38 +28,55 @@ pub(crate) struct Bucket {
     /// servers reject it. So it is used once an upload has been refused without it.
     with_checksums: Option<Arc<dyn ObjectStore>>,
     needs_checksums: AtomicBool,
+    /// Whether the log has said that the bucket keeps deleted files.
+    has_reported_versions: AtomicBool,
 }
 
 impl Bucket {
     pub(crate) fn new(store: Arc<dyn ObjectStore>) -> Bucket {
-        Bucket { store, with_checksums: None, needs_checksums: AtomicBool::new(false) }
+        Bucket {
+            store,
+            with_checksums: None,
+            needs_checksums: AtomicBool::new(false),
+            has_reported_versions: AtomicBool::new(false),
+        }
     }
 
     /// Returns false if the file exists.
     pub(crate) async fn put_if_absent(&self, name: &str, file: Vec<u8>) -> Result<bool> {
         let payload = PutPayload::from(file);
         let Some(with_checksums) = &self.with_checksums else {
-            return put(&*self.store, name, payload).await;
+            return self.put(&*self.store, name, payload).await;
         };
 
         if !self.needs_checksums.load(Ordering::Relaxed) {
-            match put(&*self.store, name, payload.clone()).await {
+            match self.put(&*self.store, name, payload.clone()).await {
                 Err(Error::Refused(refusal)) if refusal.status == Some(StatusCode::BAD_REQUEST) => {}
                 other => return other,
             }
         }
 
-        let outcome = put(&**with_checksums, name, payload).await;
+        let outcome = self.put(&**with_checksums, name, payload).await;
         self.needs_checksums.store(outcome.is_ok(), Ordering::Relaxed);
         outcome
     }
-}
 
-async fn put(store: &dyn ObjectStore, name: &str, payload: PutPayload) -> Result<bool> {
-    match store.put_opts(&name.into(), payload, PutMode::Create.into()).await {
-        Ok(_) => Ok(true),
-        Err(object_store::Error::AlreadyExists { .. }) => Ok(false),
-        Err(error) => Err(error.into()),
+    async fn put(&self, store: &dyn ObjectStore, name: &str, payload: PutPayload) -> Result<bool> {
+        let created = match store.put_opts(&name.into(), payload, PutMode::Create.into()).await {
+            Ok(created) => created,
+            Err(object_store::Error::AlreadyExists { .. }) => return Ok(false),
+            Err(error) => return Err(error.into()),
+        };
+
+        // Versions protect the archive from whoever has the archiver's credentials, so the archiver never deletes them.
+        let is_versioned = created.version.is_some_and(|version| !version.is_empty() && version != "null");
+        if is_versioned && !self.has_reported_versions.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                "the bucket has versioning, so expired files stay in it unless a lifecycle rule removes noncurrent \
+                 versions; see \"Versioned buckets\" in docs/operations/archive.md"
+            );
+        }
+        Ok(true)
     }
 }
 
@@ -110,24 +114,41 @@ fn s3_settings() -> Result<AmazonS3Builder> {
             return Err(Error::InvalidVariable(name.into_owned()));
         }
 
-        let is_url =
-            value.parse::<http::Uri>().is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
+        let is_url = value.parse::<Uri>().is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
         if name.starts_with("AWS_ENDPOINT") && !is_url {
             return Err(Error::InvalidEndpoint(name.into_owned()));
         }
         builder = builder.with_config(key, value);
     }
 
-    Ok(with_sts_of(builder, std::env::var("AWS_ENDPOINT_URL").unwrap_or_default().trim()))
+    Ok(builder)
 }
 
-/// The token for a private server must not go to Amazon. Amazon's own endpoints of S3 have no STS.
-fn with_sts_of(builder: AmazonS3Builder, endpoint: &str) -> AmazonS3Builder {
-    let is_private = !endpoint.is_empty() && !endpoint.contains(".amazonaws.com");
-    if is_private && builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint).is_none() {
-        return builder.with_config(AmazonS3ConfigKey::StsEndpoint, endpoint);
+/// Chooses the server that gets the token of a web identity. The token for a private server must not go to Amazon, and
+/// Amazon's own endpoints of S3 have no STS.
+fn with_sts(builder: AmazonS3Builder) -> Result<AmazonS3Builder> {
+    use AmazonS3ConfigKey as Key;
+    let get = |key: Key| builder.get_config_value(&key);
+
+    let private = [Key::Endpoint, Key::S3Endpoint].into_iter().filter_map(get).find(|url| !is_amazon_s3(url));
+    let sends_token = get(Key::WebIdentityTokenFile).is_some() && get(Key::AccessKeyId).is_none();
+    match get(Key::StsEndpoint).or(private).filter(|_| sends_token) {
+        None => Ok(builder),
+        Some(url) if url.parse::<Uri>().is_ok_and(|url| url.scheme_str() == Some("https")) => {
+            Ok(builder.with_config(Key::StsEndpoint, url))
+        }
+        Some(_) => Err(Error::PlainSts),
     }
-    builder
+}
+
+/// Machines and load balancers of Amazon's customers have names in the same domains.
+fn is_amazon_s3(url: &str) -> bool {
+    let Some(host) = url.parse::<Uri>().ok().and_then(|url| url.host().map(str::to_lowercase)) else {
+        return false;
+    };
+    let name = host.strip_suffix(".amazonaws.com").or_else(|| host.strip_suffix(".amazonaws.com.cn"));
+    let labels: Vec<&str> = name.unwrap_or_default().split('.').collect();
+    labels.iter().any(|label| label.starts_with("s3")) && !labels.contains(&"elb")
 }
 
 fn local(path: &Path, creates: bool) -> Result<Location> {
@@ -158,14 +179,8 @@ fn s3(location: &str, builder: AmazonS3Builder) -> Result<Bucket> {
         return Err(Error::NoCredentials);
     }
 
-    let ca = std::env::var_os("AWS_CA_BUNDLE")
-        .filter(|path| !path.is_empty())
-        .map(|path| PathBuf::from(path).into());
-    let files = ClientFiles { ca, ..ClientFiles::default() };
-    let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1");
-    let tls = tls.map_err(|error| Error::Tls(error.to_string()))?;
-    let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere);
-    let client = Client(Arc::new(pintle_transport::HttpClient::new(dialer, HttpOptions::default())));
+    let builder = with_sts(builder)?;
+    let client = Client::new()?;
 
     let retries = RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() };
     let builder = builder.with_bucket_name(bucket).with_retry(retries).with_http_connector(client);
@@ -189,55 +204,6 @@ fn names_credentials(builder: &AmazonS3Builder) -> bool {
         || has(Key::MetadataEndpoint)
 }
 
-#[derive(Clone, Debug)]
-struct Client(Arc<pintle_transport::HttpClient>);
-
-impl HttpConnector for Client {
-    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(self.clone()))
-    }
-}
-
-#[async_trait::async_trait]
-impl HttpService for Client {
-    async fn call(&self, request: HttpRequest) -> std::result::Result<HttpResponse, HttpError> {
-        let (head, body) = request.into_parts();
-        let method = head.method.clone();
-        let request = http::Request::from_parts(head, body.collect().await?.to_bytes());
-        let options =
-            FetchOptions { redirects: Redirects::None, body_max: FILE_BYTES_MAX, compression: false };
-
-        // `Request` lets `object_store` repeat any request. That is safe, because files are only created once.
-        let fetched = timeout(REQUEST_TIMEOUT, self.0.fetch(request, options)).await;
-        let fetched = fetched.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))?;
-        let response = fetched.map_err(|error| {
-            match Refusal::of_connection(&error.to_string(), "check AWS_CA_BUNDLE and AWS_ENDPOINT_URL") {
-                Some(refusal) => HttpError::new(HttpErrorKind::Unknown, refusal),
-                None => HttpError::new(HttpErrorKind::Request, error),
-            }
-        })?;
-
-        let (head, body) = response.into_parts();
-        let body = body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
-        if let Some(refusal) = Refusal::of_response(&method, head.status, &body) {
-            return Err(HttpError::new(HttpErrorKind::Unknown, refusal));
-        }
-
-        let body = if head.status.is_success() { body } else { without_details(body) };
-        Ok(HttpResponse::from_parts(head, body.into()))
-    }
-}
-
-/// Cuts an error of S3 off after its message. The rest may repeat the session token, and errors are logged.
-fn without_details(mut body: Bytes) -> Bytes {
-    const END: &[u8] = b"</Message>";
-
-    if let Some(at) = body.windows(END.len()).position(|window| window == END) {
-        body.truncate(at + END.len());
-    }
-    body
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -251,26 +217,44 @@ mod tests {
         assert!(names_credentials(&AmazonS3Builder::new().with_access_key_id("id")));
     }
 
-    #[test]
-    fn token_goes_to_a_private_server_unless_another_one_is_named() {
-        let key = AmazonS3ConfigKey::StsEndpoint;
-        let sts = |builder, endpoint| with_sts_of(builder, endpoint).get_config_value(&key);
-
-        assert_eq!(sts(AmazonS3Builder::new(), "https://s3.test").unwrap(), "https://s3.test");
-        assert_eq!(sts(AmazonS3Builder::new(), "https://s3.eu-west-1.amazonaws.com"), None);
-        assert_eq!(sts(AmazonS3Builder::new(), ""), None);
-
-        let named = AmazonS3Builder::new().with_config(key, "https://sts.test");
-        assert_eq!(sts(named, "https://s3.test").unwrap(), "https://sts.test");
+    /// The STS for these variables. `None` is Amazon's. No client is built, so nothing is sent.
+    fn sts(variables: &[(&str, &str)]) -> Result<Option<String>> {
+        let mut builder = AmazonS3Builder::new();
+        for (name, value) in [("aws_web_identity_token_file", "token")].iter().chain(variables) {
+            builder = builder.with_config(name.parse().unwrap(), *value);
+        }
+        Ok(with_sts(builder)?.get_config_value(&AmazonS3ConfigKey::StsEndpoint))
     }
 
     #[test]
-    fn error_does_not_repeat_the_session_token() {
-        let reason = "<Error><Code>ExpiredToken</Code><Message>The provided token has expired.</Message>";
-        let body = format!("{reason}<Token-0>secret</Token-0></Error>");
+    fn token_goes_to_a_private_server_unless_another_one_is_named() {
+        assert_eq!(sts(&[]).unwrap(), None);
+        for name in ["aws_endpoint", "aws_endpoint_url", "aws_endpoint_url_s3"] {
+            for private in [
+                "https://s3.test",
+                "https://s3.amazonaws.com.test",
+                "https://s3-1.eu-west-1.elb.amazonaws.com",
+            ] {
+                assert_eq!(sts(&[(name, private)]).unwrap().unwrap(), private);
+            }
+            for amazon in [
+                "https://s3.eu-west-1.amazonaws.com",
+                "https://bucket.vpce-1.s3.us-east-1.vpce.amazonaws.com",
+            ] {
+                assert_eq!(sts(&[(name, amazon)]).unwrap(), None);
+            }
 
-        assert_eq!(without_details(body.into()), reason);
-        assert_eq!(without_details("Bad Gateway".into()), "Bad Gateway");
+            let named = [(name, "http://s3.test"), ("aws_endpoint_url_sts", "https://sts.test")];
+            assert_eq!(sts(&named).unwrap().unwrap(), "https://sts.test");
+        }
+    }
+
+    #[test]
+    fn token_is_never_sent_without_tls() {
+        for name in ["aws_endpoint", "aws_endpoint_url_s3", "aws_endpoint_url_sts"] {
+            assert!(matches!(sts(&[(name, "http://s3.test")]), Err(Error::PlainSts)), "{name}");
+        }
+        sts(&[("aws_endpoint", "http://s3.test"), ("aws_access_key_id", "id")]).unwrap();
     }
 
     #[test]

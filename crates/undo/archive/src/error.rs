@@ -33,6 +33,12 @@ pub enum Error {
     /// The URL of the S3 server lacks its scheme.
     #[error("{0} must be a URL that begins with https:// or http://")]
     InvalidEndpoint(String),
+    /// The token of a web identity would be sent without TLS.
+    #[error(
+        "the token of AWS_WEB_IDENTITY_TOKEN_FILE would be sent without TLS\nhelp: set AWS_ENDPOINT_URL_STS to a URL that \
+         begins with https://"
+    )]
+    PlainSts,
     /// A variable of S3 has a value that no request can carry.
     #[error("{0} has a space, or a character that is not printable ASCII\nhelp: set the variable again")]
     InvalidVariable(String),

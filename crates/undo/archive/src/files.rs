@@ -16,7 +16,7 @@ use crate::format::{Compressed, Record, Segment};
 use crate::keys::{FORMAT, File, Keys};
 use crate::manifest::Manifest;
 use crate::member::{HistoryDirectory, MemberFiles, PackWriter};
-use crate::summary::{Node, Summary};
+use crate::summary::{LEVELS, Node, Summary};
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
@@ -350,6 +350,38 @@ impl Archive {
                 Err(error) => return Err(error.into()),
             }
         }
+    }
+
+    /// Deletes the files that the snapshot at the segment `first` does not need.
+    pub(crate) async fn delete_before(&self, first: u64) -> Result<()> {
+        self.change_packs(move |packs| Ok(packs.delete_packs_before(first)?)).await?;
+
+        // Also those that were never completed, or lost against another archiver's.
+        for name in self.names(SNAPSHOTS).await? {
+            if snapshot_sequence(&name).is_some_and(|sequence| sequence < first) {
+                self.delete_snapshot(&name).await?;
+            }
+        }
+
+        for block in self.numbers(SEGMENTS).await? {
+            if block > first / BLOCK {
+                break;
+            }
+            let mut sequences = self.numbers(&block_directory(block)).await?;
+            sequences.retain(|sequence| *sequence < first);
+            self.delete(sequences.into_iter().map(segment_name).collect()).await?;
+        }
+
+        for level in 1..=LEVELS {
+            let numbers = self.numbers(&summary_directory(level)).await?;
+            let nodes = numbers.into_iter().map(|number| Node { level, number });
+            let dropped = nodes.filter(|node| *node.sequences().end() < first);
+            self.delete(dropped.map(summary_name).collect()).await?;
+        }
+
+        let mut blocks = self.numbers(INDEXES).await?;
+        blocks.retain(|block| *block < first / BLOCK);
+        self.delete(blocks.into_iter().map(block_index_name).collect()).await
     }
 
     pub(crate) async fn delete_snapshot(&self, snapshot: &str) -> Result<()> {

@@ -8,6 +8,7 @@
 //! files      names of files, and their conditional creation      bucket   a directory or S3
 //! manifest   what the archive contains; each segment has one     format   content of files
 //! keys       encryption of files                                 refusal  errors that come from a setting
+//! http_client  requests to S3
 //! ```
 //!
 //! Values are opaque bytes here. The crate never writes to storage, and never changes a file.
@@ -17,6 +18,7 @@ mod bucket;
 mod error;
 mod files;
 mod format;
+mod http_client;
 mod keys;
 mod manifest;
 mod member;
@@ -34,8 +36,10 @@ pub use files::Archive;
 pub use format::Record;
 pub use keys::Keys;
 pub use manifest::{ClockJump, KeyUse, Moment, Position, Span};
-pub use member::{HistoryDirectory, HistoryLimits, MakeRoom, keep_history};
-pub use reader::{ArchiveKey, Progress, Reader, Scan, ScanEnd, Target, is_at_limit};
+pub use member::{HistoryDirectory, HistoryLimits, MakeRoom, delete_history, expire_history, keep_history};
+pub use reader::{
+    ArchiveKey, OldValues, OldValuesReport, Progress, Protection, Reader, Scan, ScanEnd, Target, is_at_limit,
+};
 pub use refusal::Refusal;
 pub use summary::Selection;
 pub use time::{TimeError, Timestamp};

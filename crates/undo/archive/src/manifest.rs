@@ -47,6 +47,16 @@ pub(crate) struct Manifest {
     /// Time between two segments of the archiver that wrote this one; `None` for release 0.2.0.
     #[serde(default)]
     pub(crate) interval: Option<Duration>,
+    /// Retention of the archiver that wrote this one; `None` up to release 0.4.
+    #[serde(default)]
+    pub(crate) retention: Option<Retention>,
+}
+
+/// The settings that decide when files expire.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Retention {
+    pub(crate) period: Duration,
+    pub(crate) snapshot_interval: Duration,
 }
 
 /// A key of the archive that files need.

@@ -8,10 +8,7 @@
 
 use super::{Archiver, measure};
 use crate::error::{Error, Result};
-use crate::files::{
-    BLOCK, INDEXES, SEGMENTS, SNAPSHOTS, block_directory, block_index_name, records, segment_name,
-    snapshot_sequence, summary_directory, summary_name,
-};
+use crate::files::{records, summary_directory, summary_name};
 use crate::manifest::Manifest;
 use crate::summary::{FAN_OUT, LEVELS, Node, SummaryBuilder};
 use crate::time::Timestamp;
@@ -141,35 +138,7 @@ impl Archiver {
             return Ok(());
         }
 
-        self.archive.change_packs(move |packs| Ok(packs.delete_packs_before(first)?)).await?;
-
-        // Also those that were never completed, or lost against another archiver's.
-        for name in self.archive.names(SNAPSHOTS).await? {
-            if snapshot_sequence(&name).is_some_and(|sequence| sequence < first) {
-                self.archive.delete_snapshot(&name).await?;
-            }
-        }
-
-        for block in self.archive.numbers(SEGMENTS).await? {
-            if block > first / BLOCK {
-                break;
-            }
-            let mut sequences = self.archive.numbers(&block_directory(block)).await?;
-            sequences.retain(|sequence| *sequence < first);
-            self.archive.delete(sequences.into_iter().map(segment_name).collect()).await?;
-        }
-
-        for level in 1..=LEVELS {
-            let numbers = self.archive.numbers(&summary_directory(level)).await?;
-            let nodes = numbers.into_iter().map(|number| Node { level, number });
-            let dropped = nodes.filter(|node| *node.sequences().end() < first);
-            self.archive.delete(dropped.map(summary_name).collect()).await?;
-        }
-
-        let mut blocks = self.archive.numbers(INDEXES).await?;
-        blocks.retain(|block| *block < first / BLOCK);
-        self.archive.delete(blocks.into_iter().map(block_index_name).collect()).await?;
-
+        self.archive.delete_before(first).await?;
         done.pruned = first;
         Ok(())
     }

@@ -4,12 +4,12 @@
 //! against the manifest, for a restore while no archiver ran.
 
 use super::session::IDLE_INTERVALS;
-use super::{Archiver, measure};
+use super::{Archiver, Settings, measure};
 use crate::error::{Error, Result};
 use crate::files::{HEARTBEATS, segment_name};
 use crate::format::{Head, Record, Segment};
 use crate::keys::{FORMAT, FORMAT_WITH_USERS};
-use crate::manifest::{Manifest, Position, Span, Users, Witness};
+use crate::manifest::{Manifest, Position, Retention, Span, Users, Witness};
 use crate::tip::{Evidence, Tip};
 use pintle_sources::Sources;
 use pintle_storage::{Error as StorageError, KeyRange, RangeRequest, Revision};
@@ -202,6 +202,8 @@ impl Archiver {
         let last = manifest.span().last;
         manifest.highest_revision = manifest.highest_revision.max(last.revision);
         manifest.interval = Some(self.settings.interval);
+        let Settings { retention: period, snapshot_interval, .. } = self.settings;
+        manifest.retention = Some(Retention { period, snapshot_interval });
 
         let seen = Instant::now();
         let encoded = manifest.clone();

@@ -11,7 +11,7 @@
 
 use super::frame::{self, Extent};
 use super::if_exists;
-use crate::files::CONDITION_CHECK;
+use crate::files::{CONDITION_CHECK, SEGMENTS, SNAPSHOTS};
 use parking_lot::Mutex;
 use pintle_wire::pintle::history::read_response::Outcome;
 use pintle_wire::pintle::history::{Chunk, Directory};
@@ -87,6 +87,11 @@ impl HistoryDirectory {
         let mut names = list(&self.path.join(directory))?;
         names.extend(self.with_index(|index| index.names(directory))?);
         Ok(names.into_iter().collect())
+    }
+
+    /// A history has snapshots and segments. Files without those are left from its deletion.
+    pub(super) fn has_history(&self) -> io::Result<bool> {
+        Ok(!self.names(SNAPSHOTS)?.is_empty() && !self.names(SEGMENTS)?.is_empty())
     }
 
     pub(super) fn pack_path(&self, pack: &str) -> PathBuf {

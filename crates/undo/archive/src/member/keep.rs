@@ -4,7 +4,7 @@ use super::writer::sync_directory;
 use super::{HistoryDirectory, KEY_FILE, MakeRoom, PackWriter, if_exists};
 use crate::archiver::{Settings, run};
 use crate::error::{Error, Result};
-use crate::files::{Archive, Location, SEGMENTS, SNAPSHOTS, blocking};
+use crate::files::{Archive, Location, blocking};
 use crate::keys::Keys;
 use pintle_retry::{Backoff, LogLimit};
 use pintle_storage::Storage;
@@ -135,23 +135,24 @@ fn open_directory(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
     let directory = &writer.directory.path;
     writer.check_room()?;
 
-    // A history has snapshots and segments. Files without those are left from its deletion.
-    let has_history =
-        !writer.directory.names(SNAPSHOTS)?.is_empty() && !writer.directory.names(SEGMENTS)?.is_empty();
-    if !has_history {
+    if !writer.directory.has_history()? {
         writer.clear()?;
-    }
-
-    let key = match read_key(directory)? {
-        Some(key) => key,
-        None if has_history => {
-            return Err(io::Error::other(format!("the file `{KEY_FILE}` is missing; put it back")).into());
+        if read_key(directory)?.is_none() {
+            create_key(directory)?;
         }
-        None => create_key(directory)?,
-    };
-    let keys = Keys::parse(&key).ok_or_else(|| io::Error::other("the file with its key is damaged"))?;
+    }
+    let opened = open_with_key(writer)?;
 
     writer.take_over()?;
+    Ok(opened)
+}
+
+/// Returns the archive, and the text of its key. It changes no file.
+pub(super) fn open_with_key(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
+    let key = read_key(&writer.directory.path)?;
+    let key =
+        key.ok_or_else(|| io::Error::other(format!("the file `{KEY_FILE}` is missing; put it back")))?;
+    let keys = Keys::parse(&key).ok_or_else(|| io::Error::other("the file with its key is damaged"))?;
     Ok((Archive::at(Location::OwnHistory(Arc::clone(writer)), keys), key))
 }
 
@@ -159,7 +160,7 @@ fn read_key(directory: &Path) -> io::Result<Option<String>> {
     if_exists(fs::read_to_string(directory.join(KEY_FILE)))
 }
 
-fn create_key(directory: &Path) -> io::Result<String> {
+fn create_key(directory: &Path) -> io::Result<()> {
     // It creates no parents, because a data directory that was removed must stay away.
     if !directory.exists() {
         DirBuilder::new().mode(0o700).create(directory)?;
@@ -171,6 +172,5 @@ fn create_key(directory: &Path) -> io::Result<String> {
     file.write_all(key.as_bytes())?;
     file.sync_all()?;
     fs::rename(unfinished, directory.join(KEY_FILE))?;
-    sync_directory(directory)?;
-    Ok(key)
+    sync_directory(directory)
 }

@@ -3,11 +3,12 @@
 //! ```text
 //! keep       the member runs an archiver             remote  an API server reads the files through storage
 //! directory  finds the files in their packs          writer  appends to the packs
-//! frame      the format of a pack
+//! frame      the format of a pack                    expire  deletes a history that is off
 //! ```
 //! The member owns the disk. It deletes the oldest packs when it needs their space, and archivers and readers follow.
 
 mod directory;
+mod expire;
 mod frame;
 mod keep;
 mod remote;
@@ -17,6 +18,7 @@ mod writer;
 
 pub use directory::HistoryDirectory;
 pub(crate) use directory::PACKS;
+pub use expire::{delete_history, expire_history};
 pub use keep::{HistoryLimits, keep_history};
 pub(crate) use remote::MemberFiles;
 pub use writer::MakeRoom;

@@ -5,11 +5,13 @@
 
 mod history;
 mod locate;
+mod old_values;
 mod search;
 mod state;
 
 pub use history::{Scan, ScanEnd, is_at_limit};
 pub use locate::Target;
+pub use old_values::{OldValues, OldValuesReport, Protection};
 
 use crate::error::{Damage, Error, Result};
 use crate::files::{Archive, Location, records};
@@ -29,7 +31,7 @@ pub type Progress<'a> = &'a mut (dyn FnMut(u64, u64) + Send);
 /// Content of an archive at one time. Retention may delete its oldest files meanwhile, which then count as missing.
 pub struct Reader {
     archive: Archive,
-    manifest: Manifest,
+    pub(crate) manifest: Manifest,
     damaged_end: Option<Damage>,
     summaries: Mutex<SummaryCache>,
 }
