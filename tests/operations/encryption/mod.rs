@@ -1,6 +1,7 @@
 //! Encryption at rest. Starts are expensive, so each scenario is one test with several checks.
 
 mod files;
+mod history;
 mod kms;
 mod kube_apiserver;
 mod readiness;

@@ -7,8 +7,9 @@ use crate::archive_key::ArchiveKeyArgs;
 use clap::{Args, Subcommand};
 use http::{Method, Request, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use pintle_archive::OldValuesReport;
 use pintle_command::failure::Failure;
-use pintle_command::terminal::progress_bar;
+use pintle_command::terminal::{progress_bar, spinner};
 use pintle_command::{errln, runtime, terminal};
 use pintle_encryption::{Inventory, InventoryPage, ScanAction, ValueState};
 use std::time::Duration;
@@ -46,7 +47,7 @@ pub struct EncryptionArgs {
 
 #[derive(Clone, Copy, Debug, Subcommand)]
 enum EncryptionCommand {
-    /// Count stored values by resource and key; fails if one can't be decrypted
+    /// Count stored values by resource and key, and name the old keys and plain values in history; fails if one can't be decrypted
     Status,
     /// Store all stale values again with the first key; run it again to resume; fails if any are left
     Rewrite,
@@ -117,13 +118,16 @@ async fn run_command(args: &EncryptionArgs) -> Result<(), Failure> {
         errln!("warning: {warning}");
     }
 
+    terminal::print(&report::history(&client.history().await, &inventory))?;
+
     match &args.archive {
         Some(url) => {
             let reader = args.archive_key.reader(url).await?;
             terminal::print_to_stderr(&report::archive_warnings(reader.encryption_keys(), &inventory));
         }
         None if is_rewrite => errln!(
-            "note: backups, archives and the history for undo still need the old keys; --archive shows which, before you remove one"
+            "note: storage has the old values until its next compaction, and backups and archives keep them; --archive \
+             shows which keys an archive needs"
         ),
         None => {}
     }
@@ -160,6 +164,19 @@ impl Client {
     /// Hash of the server's configuration file; empty if it has none.
     fn config_hash(&self) -> &str {
         self.config_hash.as_deref().unwrap_or_default()
+    }
+
+    /// What history has. A failure is part of the result, because the counts of the stored values stay valid.
+    async fn history(&self) -> OldValuesReport {
+        let _spinner = spinner("reading the history");
+        let request = Request::builder().uri(format!("{PATH}?history=true"));
+        let report = match self.api.body(request).await {
+            // Release 0.4 ignores the parameter, and responds with a page.
+            Ok(body) => serde_json::from_slice(&body)
+                .map_err(|_| "the API server is of an earlier release".to_owned()),
+            Err(error) => Err(self.failure(error).to_string()),
+        };
+        report.unwrap_or_else(|problem| OldValuesReport { values: Vec::new(), problems: vec![problem] })
     }
 
     /// The sum of all pages.

@@ -1,6 +1,6 @@
 //! Output of `pintle encryption`.
 
-use pintle_archive::KeyUse;
+use pintle_archive::{KeyUse, OldValues, OldValuesReport, Protection};
 use pintle_command::terminal::{columns, printable};
 use pintle_encryption::{Count, Inventory, ValueState};
 
@@ -23,6 +23,45 @@ pub(super) fn status(config_hash: &str, inventory: &Inventory) -> String {
         parts.push(lines(&inventory.read_failures));
     }
     parts.join("\n")
+}
+
+/// A paragraph on the old values in history. It is empty if there are none.
+pub(super) fn history(report: &OldValuesReport, inventory: &Inventory) -> String {
+    let mut sentences: Vec<String> = report.values.iter().map(|old| old_values(old, inventory)).collect();
+    if !sentences.is_empty() {
+        sentences.push(
+            "Changes can be shown and undone only while the configuration can read their values.\n\
+             `pintle ctl defrag --cluster --purge-history` deletes the history of the members now."
+                .to_owned(),
+        );
+    }
+
+    for problem in &report.problems {
+        let why = printable(problem.lines().next().unwrap_or_default());
+        sentences.push(format!("History was not fully checked for old keys and plain values: {why}."));
+    }
+    if sentences.is_empty() { String::new() } else { format!("\n{}", lines(&sentences)) }
+}
+
+fn old_values(OldValues { protection, expiry }: &OldValues, inventory: &Inventory) -> String {
+    let is_stored = inventory.counts.iter().any(|count| match protection {
+        Protection::Key(key) => count.key == *key,
+        Protection::Plain(resource) => count.resource == *resource && count.key.provider == "identity",
+    });
+    let until = match expiry {
+        _ if is_stored => "until they are rewritten, and then for its retention".to_owned(),
+        Some(expiry) => format!("until about {expiry}"),
+        None => "until its retention ends".to_owned(),
+    };
+
+    match protection {
+        Protection::Key(key) => {
+            format!("History has values that need {}, {until}.", printable(&key.to_string()))
+        }
+        Protection::Plain(resource) => {
+            format!("History has plain values of {}, {until}.", printable(resource))
+        }
+    }
 }
 
 /// A line for each key that an archive needs, except for those that new values get.

@@ -1,6 +1,7 @@
 //! Loops of encryption at rest. A server without a configuration file only looks for values that need one.
 
 mod counts;
+mod history;
 mod key_check;
 mod reload;
 mod retry;
@@ -24,7 +25,12 @@ pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
     async move {
         let using_file = async {
             if has_file {
-                tokio::join!(reload::run(&server), retry::run(&server), unmatched::run(&server));
+                tokio::join!(
+                    reload::run(&server),
+                    retry::run(&server),
+                    unmatched::run(&server),
+                    history::run(&server)
+                );
             }
         };
         tokio::join!(checking_keys, counts::run(&server), using_file);

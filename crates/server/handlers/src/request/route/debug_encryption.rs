@@ -1,5 +1,6 @@
 //! `/debug/encryption`, for `pintle encryption`: GET counts one page of stored values by key, and POST also
 //! rewrites the stale ones in it. `?continue=` takes the token of the page before.
+//! With `?history=true`, the response names the old keys and the plain values in history instead.
 
 use crate::server::Server;
 use http::Method;
@@ -18,6 +19,10 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         _ => return Err(Status::method_not_allowed()),
     };
 
+    if received.query.first("history") == Some("true") {
+        return json(serde_json::to_vec(&server.old_values_in_history().await));
+    }
+
     let token = received.query.first("continue").map(str::to_owned);
     let mut page =
         server.storage.encryption.scan_page(action, token.as_deref()).await.map_err(|error| match error {
@@ -33,6 +38,10 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         }
     }
 
-    let body = serde_json::to_vec(&page).map_err(|error| Status::internal(error.to_string()))?;
+    json(serde_json::to_vec(&page))
+}
+
+fn json(encoded: serde_json::Result<Vec<u8>>) -> Result<Response, Status> {
+    let body = encoded.map_err(|error| Status::internal(error.to_string()))?;
     Ok(response::bytes(200, "application/json", body))
 }

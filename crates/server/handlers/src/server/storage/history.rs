@@ -91,6 +91,24 @@ impl Server {
         let unwrapped = self.storage.encryption.unwrapped(cluster);
         let storage = unwrapped.unwrap_or_else(|| Arc::clone(self.storage.clusters.get(cluster)));
 
+        let archives = self.open_archives(cluster, &storage).await;
+
+        let recent = Recent {
+            storage,
+            storage_prefix: &self.config.storage_prefix,
+            marks: history.marks(cluster),
+            authors: history.authors(cluster),
+        };
+        Source::of_server(cluster, recent, archives, left_out).await
+    }
+
+    /// The archives of a storage cluster. `storage` is that cluster without the layer of encryption.
+    pub(super) async fn open_archives(
+        &self,
+        cluster: ClusterIndex,
+        storage: &Arc<dyn Storage>,
+    ) -> Vec<Result<Reader, NoArchive>> {
+        let history = &self.storage.history;
         let mut archives = Vec::new();
         if cluster == ClusterIndex::MAIN
             && let Some(config) = &self.config.archive
@@ -103,18 +121,11 @@ impl Server {
         if let Some(copy) = &self.config.copy
             && let Some(copied) = &copy.history
         {
-            let read = timeout(OPEN_TIMEOUT, history.read_copied(copied, copy.revision, &*storage)).await;
+            let read = timeout(OPEN_TIMEOUT, history.read_copied(copied, copy.revision, &**storage)).await;
             archives.push(read.unwrap_or(Err(NoArchive::TimedOut)));
         }
-        archives.extend(archives_of_members(&storage).await);
-
-        let recent = Recent {
-            storage,
-            storage_prefix: &self.config.storage_prefix,
-            marks: history.marks(cluster),
-            authors: history.authors(cluster),
-        };
-        Source::of_server(cluster, recent, archives, left_out).await
+        archives.extend(archives_of_members(storage).await);
+        archives
     }
 }
 

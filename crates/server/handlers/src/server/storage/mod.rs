@@ -1,6 +1,7 @@
 //! Storage as one server sees it.
 
 mod history;
+mod old_values;
 mod shared_leases;
 
 pub use history::History;
