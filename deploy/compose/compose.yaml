@@ -8,7 +8,7 @@ x-member: &member
 
 x-member-settings: &member-settings
   ETCD_DATA_DIR: /var/lib/pintle
-  # How far back undo reaches. Deleted Secrets stay on the volumes for that long.
+  # How far back undo reaches. Deleted Secrets stay on the volumes for that long. "0" deletes the history.
   ETCD_HISTORY_RETENTION: 24h
   ETCD_INITIAL_CLUSTER: storage-1=https://storage-1:2380,storage-2=https://storage-2:2380,storage-3=https://storage-3:2380
   ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379

@@ -396,6 +396,17 @@ step_restore() {
     [ "$current" = "$target" ] || switch_to etcd "$target"
     rm "$state/restoring"
     echo "Restored $data. The previous data is in $old"
+    [ "$target" = stock ] || announce_history
+}
+
+# etcd has kept no history, and the patch turns it on.
+announce_history() {
+    local retention
+    retention=$(container_field etcd ".env[?(@.name=='ETCD_HISTORY_RETENTION')].value")
+    if [[ $retention == *[1-9]* ]]; then
+        echo "History is on, so that you can undo mistakes: deleted Secrets stay in $(data_directory)/history for $retention."
+        echo "To turn it off, set ETCD_HISTORY_RETENTION to \"0\" in $state/etcd.yaml and in $kubernetes/patches now."
+    fi
 }
 
 step_start_storage() {

@@ -78,7 +78,7 @@ storage:
   # State of the cluster for members with an empty volume: new or existing. Default: new at the installation, existing at
   # each upgrade. Set it to `existing` after the first installation if your tool renders the chart with `helm template`.
   initialClusterState: ""
-  # How far back undo reaches, such as 24h; 0s keeps no history. Deleted Secrets stay on the volumes for that long.
+  # How far back undo reaches, such as 24h; 0s deletes the history. Deleted Secrets stay on the volumes for that long.
   # Default: 24h at the installation and with `helm template`. An upgrade keeps what the release has.
   historyRetention: ""
   volume:

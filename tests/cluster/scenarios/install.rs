@@ -27,7 +27,8 @@ pub(super) async fn run(cluster: &Cluster) {
     run_on(first, &format!("{} --controllers --validity 3m", init.trim_end())).await;
     assert!(install(first).await.contains("wait for 10.0.0.2, 10.0.0.3."));
     assert!(install(second).await.contains("wait for 10.0.0.3."));
-    assert!(install(third).await.contains("is ready"));
+    let output = install(third).await;
+    assert!(output.contains("is ready") && output.contains("deleted Secrets stay"), "{output}");
     assert!(first.until(&format!("{PRELUDE}\n{kubectl}")).await.contains("kube-system"));
 
     fourth

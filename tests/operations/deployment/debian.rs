@@ -76,7 +76,7 @@ async fn dpkg(root: &Path, words: &[&str]) -> String {
     let options = [root.as_str(), "--force-script-chrootless", "--force-depends", "--force-confold"];
     let ended = run("dpkg", &[&options[..], words].concat()).await;
     assert_eq!(ended.code, Some(0), "{ended:#?}");
-    ended.stderr
+    ended.stdout + &ended.stderr
 }
 
 #[tokio::test]
@@ -93,7 +93,8 @@ async fn package_is_installed_disabled_and_removal_keeps_data() {
     }
     fs::write(root.join("var/lib/dpkg/status"), "").unwrap();
 
-    dpkg(&root, &["--install", package.to_str().unwrap()]).await;
+    let output = dpkg(&root, &["--install", package.to_str().unwrap()]).await;
+    assert!(output.contains("deleted Secrets stay"), "{output}");
     assert!(fs::read_to_string(root.join("etc/passwd")).unwrap().contains("pintle:"));
     assert_eq!(root.join("etc/pintle/pki").metadata().unwrap().permissions().mode() & 0o7777, 0o750);
     assert!(!root.join("etc/systemd/system/multi-user.target.wants").exists(), "a unit is enabled");

@@ -10,6 +10,15 @@ use std::collections::BTreeMap;
 const UNITS: [&str; 3] = ["pintle-storage.service", "pintle-apiserver.service", "pintle-archive.service"];
 
 #[tokio::test]
+async fn init_says_that_history_is_on() {
+    let directory = Directory::new();
+    let cluster = directory.flag("--directory", "cluster");
+    let output = run(pintle().to_str().unwrap(), &["init", "10.0.0.1", &cluster]).await.assert_success();
+    assert!(output.contains("deleted Secrets stay") && output.contains("for a day"), "{output}");
+    assert!(read("systemd/storage.env").contains("\nETCD_HISTORY_RETENTION=24h\n"));
+}
+
+#[tokio::test]
 async fn units_are_valid() {
     if !exists("systemd-analyze") {
         pintle_tests::skip("install systemd-analyze (Debian: systemd)");

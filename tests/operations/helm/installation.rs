@@ -196,6 +196,8 @@ async fn printed_commands_create_a_kubeconfig() {
         .await
         .assert_success();
 
+    assert!(notes.contains("deleted Secrets stay on the volumes of the members for 24h"), "{notes}");
+
     let directory = Directory::new();
     let mut shell = Command::new("sh");
     shell.args(["-e", "-c", &commands(&notes, "Create a kubeconfig")]);

@@ -185,7 +185,12 @@ impl Nodes {
 
     async fn run_on_all(&mut self, line: &str) {
         for index in 0..self.nodes.len() {
-            self.run(index, line).await.assert_success();
+            let output = self.run(index, line).await.assert_success();
+            assert_eq!(
+                output.contains("deleted Secrets stay"),
+                line.contains(" restore pintle "),
+                "{output}"
+            );
         }
     }
 

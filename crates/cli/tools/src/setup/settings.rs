@@ -16,6 +16,10 @@ pub(super) use packaged;
 pub(super) const PACKAGED_STORAGE: &str = packaged!("storage.env");
 pub(super) const PACKAGED_APISERVER: &str = packaged!("apiserver.env");
 
+/// What a new cluster or machine says of the line `ETCD_HISTORY_RETENTION` in the settings of the package.
+pub(super) const HISTORY_NOTICE: &str = "History is on, so that you can undo mistakes: deleted Secrets stay on the disks of the \
+    members for a day.\nETCD_HISTORY_RETENTION=0 in /etc/pintle/storage.env turns it off.";
+
 const LOOPBACK: Host = Host::Address(IpAddr::V4(Ipv4Addr::LOCALHOST));
 const ALL_ADDRESSES: Host = Host::Address(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
 

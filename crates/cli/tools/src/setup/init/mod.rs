@@ -112,6 +112,7 @@ fn print_next_step(args: &InitArgs, plan: &Plan<'_>) -> Result<(), Failure> {
             "Keep a copy of `{}` in a safe place. It has the CAs, and the key for Secrets.",
             args.directory.display()
         ))?;
+        say(super::settings::HISTORY_NOTICE)?;
     }
     say(format!("The first certificate expires on {}.", Time::from_unix(plan.first_expiry)))?;
     if args.set_machines {

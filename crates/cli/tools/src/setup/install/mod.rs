@@ -11,6 +11,7 @@ use super::bundle::Bundle;
 use super::changes::{lock, say};
 use super::cluster::Membership;
 use super::host::{API_PORT, PEER_PORT, listed};
+use super::settings::HISTORY_NOTICE;
 use clap::Args;
 use machine::{APISERVER, PROGRAM, STORAGE, systemctl};
 use pintle_command::failure::Failure;
@@ -104,6 +105,9 @@ async fn install(args: &InstallArgs) -> Result<(), Failure> {
     }
     plan.changes.apply(0o755, Some(machine::create_user()?))?;
     plan.changes.report(false)?;
+    if plan.installed.is_none() {
+        say(HISTORY_NOTICE)?;
+    }
 
     if args.no_start {
         plan.record.apply(0o755, None)?;
