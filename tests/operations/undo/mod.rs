@@ -543,7 +543,7 @@ async fn revert_needs_consent_for_a_namespace_that_somebody_else_has_recreated()
     dev.ok("POST", "/api/v1/namespaces", &namespace).await;
 
     let line = format!("revert --user ci --since revision={} --apply", secret.resource_version());
-    assert_has(&run_with_difference(dev, &line).await, &["its namespace was created again"]);
+    assert_has(&run_with_difference(dev, &line).await, &["the namespace shop was created again"]);
     assert_eq!(dev.status("GET", &path, "").await, 404);
 
     run(dev, &format!("{line} --into-recreated-namespace")).await;

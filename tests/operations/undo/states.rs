@@ -78,7 +78,7 @@ async fn no_command_writes_into_the_next_namespace_of_a_name() {
     dev.ok("POST", NAMESPACES, &named("shop")).await;
 
     let undelete = run_with_difference(dev, "undelete secret/db -n shop --apply").await;
-    assert_has(&undelete, &["failed Secret shop/db its namespace was created again"]);
+    assert_has(&undelete, &["failed Secret shop/db the namespace shop was created again"]);
     assert_eq!(dev.status("GET", &path, "").await, 404);
 
     // The Secret went with its namespace, so the one that has its name now is not new.
@@ -339,6 +339,109 @@ async fn plans_of_release_0_4_are_applied_and_keep_out_of_a_later_namespace() {
     delete(dev, SHOP).await;
     dev.ok("POST", NAMESPACES, &named("shop")).await;
     let of_secret = save(dev, "undelete secret/db -n shop", "secret.json").await;
-    assert_has(&run_with_difference(dev, &of_secret).await, &["its namespace was created again"]);
+    assert_has(&run_with_difference(dev, &of_secret).await, &["the namespace shop was created again"]);
     assert_eq!(dev.status("GET", &path, "").await, 404);
+}
+
+#[tokio::test]
+async fn service_is_not_replaced_at_the_cost_of_its_endpoints_or_for_nothing() {
+    let dev = &mut start_dev().await;
+    let [services, endpoints] =
+        ["services", "endpoints"].map(|plural| format!("{NAMESPACES}/default/{plural}"));
+    let path = format!("{services}/web");
+    dev.ok("POST", &services, &service("10.0.0.7")).await;
+    delete(dev, &path).await;
+    let new = dev.ok("POST", &services, &service("10.0.0.8")).await;
+    dev.ok("POST", &endpoints, &named("web")).await;
+
+    let line = "undelete svc/web --overwrite --apply";
+    assert_has(&run_with_difference(dev, line).await, &["its hand-written Endpoints would go with it"]);
+
+    delete(dev, &format!("{endpoints}/web")).await;
+    let mut other = service("10.0.0.7");
+    other["metadata"]["name"] = "other".into();
+    dev.ok("POST", &services, &other).await;
+    assert_has(&run_with_difference(dev, line).await, &["the server also rejects the former object"]);
+    assert_eq!(dev.ok("GET", &path, "").await.uid(), new.uid());
+
+    delete(dev, &format!("{services}/other")).await;
+    assert_has(&run(dev, line).await, &["replaced Service default/web"]);
+}
+
+#[tokio::test]
+async fn claim_gets_no_volume_by_its_name_alone() {
+    let dev = &mut start_dev().await;
+    let claims = format!("{NAMESPACES}/default/persistentvolumeclaims");
+    let path = format!("{claims}/data");
+    let size = json!({"storage": "1Gi"});
+    let mut claim = json!({"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": size}}});
+    let without_volume = claim.clone();
+    claim["spec"]["volumeName"] = "disk".into();
+    dev.ok("POST", &claims, &claim).await;
+    dev.ok("PATCH", &path, &json!({"metadata": {"finalizers": null}})).await;
+    delete(dev, &path).await;
+    let spec =
+        json!({"accessModes": ["ReadWriteOnce"], "capacity": size, "hostPath": {"path": "/of-another-team"}});
+    dev.ok("POST", VOLUMES, &json!({"metadata": {"name": "disk"}, "spec": spec})).await;
+
+    assert_has(
+        &run_with_difference(dev, "undelete pvc/data --apply").await,
+        &["a free volume has the name disk"],
+    );
+    assert_eq!(dev.status("GET", &path, "").await, 404);
+
+    dev.ok("POST", &claims, &without_volume).await;
+    assert_has(
+        &run_with_difference(dev, "undelete pvc/data --overwrite --apply").await,
+        &["without its data"],
+    );
+    assert!(dev.ok("GET", &path, "").await["spec"]["volumeName"].is_null());
+}
+
+#[tokio::test]
+async fn release_that_has_gone_on_is_not_mixed_with_its_stored_state() {
+    let dev = &mut start_dev().await;
+    let record = |revision: u8, status: &str| {
+        let labels = json!({"owner": "helm", "name": "app", "status": status});
+        json!({"metadata": {"name": format!("sh.helm.release.v1.app.v{revision}"), "labels": labels}})
+    };
+    let record_path = |revision: u8| format!("{SECRETS}/sh.helm.release.v1.app.v{revision}");
+    let path = format!("{CONFIG_MAPS}/app");
+    let mut object = config_map("app");
+    object["metadata"]["annotations"] =
+        json!({"meta.helm.sh/release-name": "app", "meta.helm.sh/release-namespace": "default"});
+    dev.ok("POST", CONFIG_MAPS, &object).await;
+    dev.ok("POST", SECRETS, &record(1, "superseded")).await;
+    let at = revision_of(&dev.ok("POST", SECRETS, &record(2, "deployed")).await);
+    let line = format!("undelete namespace/default --at {at} --apply");
+
+    dev.ok("PATCH", &record_path(2), &record(2, "superseded")).await;
+    dev.ok("POST", SECRETS, &record(3, "deployed")).await;
+    let upgraded = dev.ok("PATCH", &path, &json!({"data": {"a": "3"}})).await;
+    assert!(!run_with_difference(dev, &line).await.contains("--overwrite"));
+    assert_has(&run_with_difference(dev, &format!("{line} --overwrite")).await, &["the later revision 3"]);
+    assert_eq!(dev.ok("GET", &path, "").await, upgraded);
+
+    for revision in 1..=3 {
+        delete(dev, &record_path(revision)).await;
+    }
+    dev.ok("POST", SECRETS, &record(1, "deployed")).await;
+    assert_has(&run_with_difference(dev, &line).await, &["its release was installed again"]);
+    assert_eq!(dev.status("GET", &record_path(2), "").await, 404);
+
+    run(dev, &format!("{line} --overwrite")).await;
+    assert_eq!(dev.ok("GET", &path, "").await.text_at(&["data", "a"]), "1");
+}
+
+#[tokio::test]
+async fn earlier_deletion_of_the_name_is_named() {
+    let dev = &mut start_dev().await;
+    for (value, has_note) in [("first", false), ("second", true)] {
+        dev.ok("POST", SECRETS, &secret("a", value)).await;
+        delete(dev, &format!("{SECRETS}/a")).await;
+        assert_eq!(
+            run(dev, "undelete secret/a").await.contains("secrets/a had been deleted before"),
+            has_note
+        );
+    }
 }

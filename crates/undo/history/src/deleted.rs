@@ -14,7 +14,7 @@ use pintle_catalog::storage_keys::placement_keys::prefix_of_crd;
 use pintle_meta::{Object, Status, Value};
 use pintle_reports::history::{BEING_REPLACED, DeletedObject, DeletedReport, Gap, When};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 const CRDS: &str = "apiextensions.k8s.io/customresourcedefinitions";
 const SERVICES: &str = "services/specs";
@@ -74,7 +74,13 @@ pub(crate) async fn report(request: &HistoryRequest<'_>) -> Result<DeletedReport
         }
     } else {
         let found = choose_version(request, &source, root, key.as_bytes(), &mut report).await?;
+        let created = found.as_ref().map(|(_, record)| record.create_revision);
         add_root(request, &source, root, found, first_visible, &mut report).await?;
+        if let (Some(created), None) = (created, request.when("at")?) {
+            report.notes.extend(
+                note_on_earlier_deletion(&source, root, key.as_bytes(), first_visible..created).await,
+            );
+        }
     }
 
     add_contents(request, &source, key.as_bytes(), start, &mut report).await?;
@@ -85,6 +91,37 @@ pub(crate) async fn report(request: &HistoryRequest<'_>) -> Result<DeletedReport
         object.namespace_identity = namespaces.at(&object.namespace, report.revision);
     }
     Ok(report)
+}
+
+/// People delete what an operator has created again, to make room. The last deletion is then not the one that they want to undo.
+/// `revisions` ends with the creation of the chosen object. The undelete works without this, so a failure is a note too.
+async fn note_on_earlier_deletion(
+    source: &Source<'_>,
+    root: Location<'_>,
+    key: &[u8],
+    revisions: Range<u64>,
+) -> Option<String> {
+    if revisions.end <= source.coverage.start().revision {
+        return None;
+    }
+
+    let title = root.title();
+    let versions = match source.versions(key, VERSIONS_MAX).await {
+        Ok(versions) => versions,
+        Err(status) => {
+            return Some(format!(
+                "It is unknown whether {title} had been deleted before: {}.",
+                status.message
+            ));
+        }
+    };
+    let earlier =
+        versions.iter().find(|version| version.is_deletion() && revisions.contains(&version.revision))?;
+    Some(format!(
+        "{title} had been deleted before, at about {}, and this is the one that was created after that. For the earlier one, name a \
+         moment before its deletion with --at.",
+        earlier.time
+    ))
 }
 
 fn add_gap(report: &mut DeletedReport, gap: Gap) {

@@ -240,7 +240,7 @@ async fn create(target: Target<'_>, step: &mut Step, owners: &finish::Owners) ->
             }
             if !rules::is_plain_default_account(&live) {
                 step.action = Action::Compare;
-                step.mismatch = verify::difference_of_existing(target, &step.former, &live);
+                step.mismatch = verify::difference_of_existing(target, step, &live);
             }
             step.live = Some(live);
             return Ok(());

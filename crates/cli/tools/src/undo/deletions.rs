@@ -29,7 +29,7 @@ pub(super) fn hold_back(target: Target<'_>, steps: &mut [Step], skipped: &[Step]
             };
             if let Some(title) = obstacle {
                 step.fail(format!(
-                    "it waits for {title}, which may still use it; --keep-going deletes it anyway"
+                    "it waits for {title}, which is not as it was, so it may still be needed; --keep-going deletes it anyway"
                 ));
             }
         }

@@ -133,7 +133,7 @@ enum StepError {
     #[error("{0}")]
     Refused(String),
     #[error(
-        "its namespace was created again, and {0} may belong to somebody else now; to put the earlier \
+        "the namespace {0} was created again, and may belong to somebody else now; to put the earlier \
          objects into it, including Secrets, pass --into-recreated-namespace"
     )]
     NamespaceRecreated(String),

@@ -119,10 +119,11 @@ pub(super) fn without_controller_annotations(mut object: Value) -> Value {
 
 /// The ClusterIPs and node ports of a Service.
 pub(super) fn allocations(former: &Former) -> Vec<String> {
-    if !former.is("Service") {
-        return Vec::new();
-    }
-    let spec = &former.object["spec"];
+    if former.is("Service") { addresses(&former.object) } else { Vec::new() }
+}
+
+fn addresses(service: &Value) -> Vec<String> {
+    let spec = &service["spec"];
     let ports =
         spec.items_at(&["ports"]).iter().map(|port| &port["nodePort"]).chain([&spec["healthCheckNodePort"]]);
     let addresses =
@@ -386,9 +387,8 @@ pub(super) fn comparable(former: &Former, live: &Value) -> [Value; 2] {
                 remove_all(object, &[&["spec", "claimRef", "uid"], &["spec", "claimRef", "resourceVersion"]])
             }
             "Secret" if former.object.text_at(&["type"]) == TOKEN_TYPE => remove_token(object),
-            "PersistentVolumeClaim" if former.object["spec"]["volumeName"].is_empty() => {
-                remove_all(object, &[&["spec", "volumeName"]]);
-            }
+            // A name does not say which volume it is. The module `volumes` judges that.
+            "PersistentVolumeClaim" => remove_all(object, &[&["spec", "volumeName"]]),
             _ => {}
         }
 
@@ -461,6 +461,23 @@ pub(super) fn remove_taken_addresses(service: &mut Value, status: &Value) -> Opt
         return None;
     };
     (*service != before).then_some(difference)
+}
+
+/// Removes from a Service the ClusterIPs and node ports that another one has, and gives up when it is deleted.
+pub(super) fn remove_addresses_of(service: &mut Value, other: &Value) {
+    let held = addresses(other);
+    let is_held = |port: &Value| port.as_int().is_some_and(|port| held.contains(&port.to_string()));
+    if service.texts_at(&["spec", "clusterIPs"]).any(|ip| held.iter().any(|held| held == ip)) {
+        remove_cluster_ips(service);
+    }
+    if is_held(&service["spec"]["healthCheckNodePort"]) {
+        service.take_at(&["spec", "healthCheckNodePort"]);
+    }
+    if let Some(ports) = service.entry_at(&["spec", "ports"]).and_then(Value::as_list_mut) {
+        for port in ports.make_mut().iter_mut().filter(|port| is_held(&port["nodePort"])) {
+            port.take_at(&["nodePort"]);
+        }
+    }
 }
 
 /// A headless Service stays one.

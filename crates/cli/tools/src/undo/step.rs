@@ -149,6 +149,9 @@ pub(super) struct Step {
     /// The other fields in which an edited object differs from its stored version. Later changes have set them.
     #[serde(skip)]
     pub(super) later_fields: Option<String>,
+    /// Whether not even `--overwrite` sets it back, for the reason in its differences.
+    #[serde(skip)]
+    pub(super) is_pinned: bool,
 }
 
 impl Step {
@@ -172,6 +175,7 @@ impl Step {
             differences: Vec::new(),
             mismatch: None,
             later_fields: None,
+            is_pinned: false,
         }
     }
 

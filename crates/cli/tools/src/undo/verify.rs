@@ -48,9 +48,10 @@ pub(super) fn difference(former: &Former, live: &Value) -> Option<String> {
 }
 
 /// The same for an object that this run has not written, with the way to set it back.
-pub(super) fn difference_of_existing(target: Target<'_>, former: &Former, live: &Value) -> Option<String> {
-    let advice = if target.args.choices.overwrite { "" } else { "; --overwrite sets it back" };
-    difference(former, live).map(|difference| difference + advice)
+pub(super) fn difference_of_existing(target: Target<'_>, step: &Step, live: &Value) -> Option<String> {
+    let advice =
+        if target.args.choices.overwrite || step.is_pinned { "" } else { "; --overwrite sets it back" };
+    difference(&step.former, live).map(|difference| difference + advice)
 }
 
 /// The fields in which an object differs from its stored version, although the selected edits are undone.
@@ -83,7 +84,7 @@ async fn read_back(target: Target<'_>, step: &mut Step, owners: &Owners) -> Resu
         return Ok(again.into_iter().chain(undone.conflict()).collect());
     }
     if matches!(step.action, Action::Exists) {
-        return Ok(Vec::from_iter(difference_of_existing(target, &step.former, &live)));
+        return Ok(Vec::from_iter(difference_of_existing(target, step, &live)));
     }
 
     let is_written = matches!(step.action, Action::Create)
@@ -96,7 +97,7 @@ async fn read_back(target: Target<'_>, step: &mut Step, owners: &Owners) -> Resu
     } else if is_written {
         found.extend(difference(&step.former, &live));
     } else {
-        found.extend(difference_of_existing(target, &step.former, &live));
+        found.extend(difference_of_existing(target, step, &live));
     }
 
     let references = owners.references(target, step).await?;

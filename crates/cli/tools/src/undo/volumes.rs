@@ -47,13 +47,24 @@ pub(super) async fn check_protection(target: Target<'_>, volume: &Step) -> Resul
 /// Decides which volume a removed claim gets. `restored` are the PersistentVolumes that this run is going to create.
 pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value]) -> Result<(), StepError> {
     let name = claim.former.object.text_at(&VOLUME_NAME).to_owned();
-    if name.is_empty() || !may_get_volume(claim) {
+    if name.is_empty() {
+        return Ok(());
+    }
+    if !may_get_volume(claim) {
+        claim
+            .differences
+            .push(format!("without its data: the claim that has its name does not have the volume {name}"));
         return Ok(());
     }
 
     let path = format!("{VOLUMES}/{}", segment(&name)?);
     let volume = match target.get(&path).await {
         Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
+            if claim.live.is_none() && !target.args.choices.rebind_volumes {
+                return Err(StepError::Refused(format!(
+                    "you may not read the volume {name}, which may be another one now; --rebind-volumes asks for it anyway"
+                )));
+            }
             claim.differences.push(format!("it may stay Pending: you may not read its volume {name}"));
             return Ok(());
         }
@@ -66,6 +77,15 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
     let is_released = volume.text_at(&RECLAIM_POLICY) == "Retain" && bound_to == claim.uid();
     let is_free = !volume.is_null() && bound_to.is_empty();
     let is_bound_again = claim.live.as_ref().is_some_and(|live| live.uid() == bound_to);
+
+    // Only a reference to the former claim shows that it is the same volume. A free one may have another team's data.
+    let reserved_for = ["namespace", "name"].map(|field| volume.text_at(&["spec", "claimRef", field]));
+    let is_reserved = reserved_for == [claim.former.object.namespace(), claim.former.object.name()];
+    if is_free && !is_reserved && claim.live.is_none() && !target.args.choices.rebind_volumes {
+        return Err(StepError::Refused(format!(
+            "a free volume has the name {name}, but may be another one; if it has the data of this claim, pass --rebind-volumes"
+        )));
+    }
 
     if is_released && target.args.choices.rebind_volumes {
         claim.remarks.push(format!("with its retained volume {name}"));

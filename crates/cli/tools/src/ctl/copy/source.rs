@@ -58,7 +58,11 @@ impl Source {
                 let name = format!("/dev/fd/{}", unpacked.as_raw_fd());
                 let opened = BackupKeys::open(Path::new(&name), &mut progress::of_stages());
                 opened.map_err(|error| {
-                    failed(error.to_string().replace(&name, &format!("the content of {from}")))
+                    let problem = error.to_string().replace(&name, &format!("the content of {from}"));
+                    Failure::with_help(
+                        problem,
+                        "if the file is packed with tar, unpack it, and name the snapshot in it",
+                    )
                 })?
             }
             opened => opened.map_err(failed)?,

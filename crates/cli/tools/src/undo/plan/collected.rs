@@ -49,6 +49,18 @@ pub(super) async fn check(target: Target<'_>, work: &mut Work, known: Option<Dep
 
     for step in steps.iter_mut().filter(|step| deletes(step)) {
         let owner = step.deleted().expect("only deletions are checked");
+        match own_endpoints(target, &step.former, owner).await {
+            Ok(Some(uid)) if !deleted.contains(&uid) => {
+                step.fail("it is not deleted, because its hand-written Endpoints would go with it");
+                continue;
+            }
+            Err(error) => {
+                step.fail(format!("it is not deleted, because its Endpoints can't be read: {error}"));
+                continue;
+            }
+            Ok(_) => {}
+        }
+
         let reason = match &dependents {
             Err(error) => format!("its dependents can't be read: {error}"),
             Ok(dependents) if !dependents.forbidden.is_empty() => {
@@ -66,6 +78,19 @@ pub(super) async fn check(target: Target<'_>, work: &mut Work, known: Option<Dep
         };
         step.fail(format!("it is not deleted, because {reason}"));
     }
+}
+
+/// The UID of the Endpoints of a Service without a selector. The server deletes them with it, and no controller makes them again.
+async fn own_endpoints(
+    target: Target<'_>,
+    former: &Former,
+    live: &Value,
+) -> Result<Option<String>, StepError> {
+    if !former.is("Service") || !live["spec"]["selector"].is_empty() {
+        return Ok(None);
+    }
+    let endpoints = Former { plural: "endpoints".to_owned(), ..former.clone() };
+    Ok(target.get(&endpoints.path()?).await?.map(|endpoints| endpoints.uid().to_owned()))
 }
 
 /// For example, the ReplicaSets and Pods of a Deployment.

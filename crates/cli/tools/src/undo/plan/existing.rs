@@ -16,7 +16,7 @@ pub(super) async fn plan(target: Target<'_>, step: &mut Step) -> Result<(), Step
 
     let is_another = live.uid() != step.uid();
     step.remarks.extend(is_another.then(|| "it was created again".to_owned()));
-    let Some(difference) = verify::difference_of_existing(target, &step.former, &live) else { return Ok(()) };
+    let Some(difference) = verify::difference_of_existing(target, step, &live) else { return Ok(()) };
     if !target.args.choices.overwrite {
         step.mismatch = Some(difference);
         return Ok(());

@@ -44,7 +44,7 @@ impl LaterChanges {
                 .await
             {
                 Ok(changes) => changes.iter().try_for_each(|change| later.add(change, caller))?,
-                Err(failure) => gaps.add_omission(failure.to_string().replace('\n', "; ")),
+                Err(failure) => gaps.add_omission(failure.to_string().lines().next().unwrap_or_default()),
             }
         }
 

@@ -1,51 +1,85 @@
 //! Helm's next upgrade starts from the newest record of a release. So that record must be one of the plan, and of a finished run.
+//! A release that has gone on since is not mixed with its stored state: only its missing objects come back.
 
 use crate::api_client::segment;
-use crate::undo::helm::{self, Record};
+use crate::undo::helm::{self, Record, Release};
 use crate::undo::step::{Action, Former, Step};
-use crate::undo::{StepError, Target};
+use crate::undo::{StepError, Target, rules, verify};
 use pintle_meta::Object;
 use std::collections::{BTreeMap, HashSet};
 
 pub(super) async fn check(target: Target<'_>, steps: &mut [Step], skipped: &[Step]) -> Result<(), StepError> {
     let rows: HashSet<String> = steps.iter().chain(skipped).map(|step| step.former.title()).collect();
 
-    let mut releases: BTreeMap<String, Vec<(u64, &mut Step)>> = BTreeMap::new();
-    for step in steps.iter_mut().filter(|step| !step.is_new() && !matches!(step.action, Action::Skip)) {
-        if let Some(record) = Record::of(&step.former).filter(|_| !step.has_failed()) {
-            releases.entry(list_path(&step.former, &record)?).or_default().push((record.revision, step));
+    let mut releases: BTreeMap<String, BTreeMap<u64, usize>> = BTreeMap::new();
+    for (position, step) in steps.iter().enumerate().filter(|(_, step)| is_stored_state(step)) {
+        if let Some(record) = Record::of(&step.former) {
+            releases.entry(list_path(&step.former, &record)?).or_default().insert(record.revision, position);
         }
     }
 
-    for (path, mut records) in releases {
-        records.sort_by_key(|(revision, _)| *revision);
-        let (revision, newest) = records.last_mut().expect("a release is only added with a record");
-        if helm::is_running(&newest.former.object) {
-            let status = helm::status(&newest.former.object);
+    for (path, records) in releases {
+        let (&revision, &position) = records.last_key_value().expect("a release is only added with a record");
+        let newest = steps[position].former.clone();
+        if helm::is_running(&newest.object) {
+            let status = helm::status(&newest.object);
             let text = format!(
                 "its status is {status}, so the next upgrade fails; choose a moment before that run of Helm"
             );
-            newest.differences.push(text);
+            steps[position].differences.push(text);
         }
 
         let live = target.get(&path).await?.unwrap_or_default();
         let later = live.items_at(&["items"]).iter().filter_map(|object| {
-            let mut other = newest.former.clone();
-            crate::undo::rules::set(&mut other.object, &["metadata", "name"], object.name().into());
-            Record::of(&other).filter(|record| record.revision > *revision && !rows.contains(&other.title()))
+            let mut other = newest.clone();
+            rules::set(&mut other.object, &["metadata", "name"], object.name().into());
+            Record::of(&other).filter(|record| record.revision > revision && !rows.contains(&other.title()))
         });
-        let Some(later) = later.map(|record| record.revision).max() else { continue };
-
-        // Otherwise the release would have two deployed revisions.
-        let is_deployed_again = |step: &Step| {
-            matches!(step.action, Action::Create | Action::Update(_))
-                && helm::status(&step.former.object) == "deployed"
+        let is_another = |position: &usize| {
+            matches!(steps[*position].action, Action::Compare) && steps[*position].mismatch.is_some()
         };
-        for (_, step) in records.iter_mut().filter(|(_, step)| is_deployed_again(step)) {
-            step.fail(format!("its release has the later revision {later}; go back with Helm's rollback"));
+
+        if let Some(later) = later.map(|record| record.revision).max() {
+            let reason =
+                format!("its release has the later revision {later}, so only Helm's rollback sets it back");
+            leave_release_alone(steps, &newest, &reason);
+        } else if records.values().any(is_another) {
+            for position in records.values() {
+                leave_out(
+                    &mut steps[*position],
+                    "its release was installed again; --overwrite brings back the former one",
+                );
+            }
         }
     }
     Ok(())
+}
+
+fn is_stored_state(step: &Step) -> bool {
+    !step.is_new() && !step.has_failed() && !matches!(step.action, Action::Skip)
+}
+
+fn leave_release_alone(steps: &mut [Step], record: &Former, reason: &str) {
+    let release = Release::of(record);
+    for step in steps.iter_mut().filter(|step| is_stored_state(step) && Release::of(&step.former) == release)
+    {
+        if step.mismatch.is_some() && matches!(step.action, Action::Compare | Action::Exists) {
+            step.is_pinned = true;
+            step.mismatch = step.live.as_ref().and_then(|live| verify::difference(&step.former, live));
+            step.differences.push(reason.to_owned());
+        } else if Record::of(&step.former).is_some() || step.live.is_some() || step.displaced.is_some() {
+            leave_out(step, reason);
+        }
+    }
+}
+
+fn leave_out(step: &mut Step, reason: &str) {
+    if matches!(step.action, Action::Create | Action::Update(_)) {
+        step.action = Action::Skip;
+        step.displaced = None;
+        step.remarks.clear();
+        step.differences.push(reason.to_owned());
+    }
 }
 
 /// The path of all records of the release of one record.

@@ -69,8 +69,8 @@ impl Selection<'_> {
         let unattributed = foreign.filter(|(change, _)| self.may_be_wanted(change)).count();
         if unattributed > 0 {
             let note = format!(
-                "{unattributed} of the changes have no known user, and are not undone. kube-apiserver records no users, \
-                 and no field manager for some edits; --all-users selects them."
+                "{unattributed} of the changes have no known user, and are not undone. An API server that is killed \
+                 loses the users of its last second, and kube-apiserver records none. --all-users selects these changes."
             );
             notes.add_omission(note);
         }

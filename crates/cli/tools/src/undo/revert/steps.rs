@@ -342,6 +342,7 @@ fn undo_replacement(step: &mut Step, created: &Former) {
     }
     if step.former.is("PersistentVolumeClaim") {
         step.differences.push("it was replaced, so it may have another volume".to_owned());
+        rules::set(&mut before, &["spec", "volumeName"], created.object["spec"]["volumeName"].clone());
     }
 
     // No update can change these.
