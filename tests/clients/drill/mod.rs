@@ -13,6 +13,7 @@ mod plane;
 mod releases;
 mod state;
 mod twins;
+mod world;
 
 use application::Application;
 use futures_util::{StreamExt, stream};

@@ -28,11 +28,11 @@ pub(super) struct State {
 }
 
 /// `$HELM` or `$KUBECTL`, if that is set.
-fn path_of(tool: &str) -> OsString {
+pub(in crate::drill) fn path_of(tool: &str) -> OsString {
     std::env::var_os(tool.to_uppercase()).unwrap_or_else(|| tool.into())
 }
 
-pub(super) async fn has_helm() -> bool {
+pub(in crate::drill) async fn has_helm() -> bool {
     let version = Command::new(path_of("helm")).args(["version", "--short"]).output().await;
     let has_helm = version.is_ok_and(|output| output.stdout.starts_with(b"v4"));
     if !has_helm {

@@ -6,6 +6,7 @@ mod script;
 
 use super::{SEEDS_AT_ONCE, Verdict, count_verdicts, seeds};
 use cluster::{State, Twin};
+pub(super) use cluster::{has_helm, path_of};
 use futures_util::{StreamExt, stream};
 use pintle_tests::program::ProgramOutput;
 use pintle_tests::{Directory, Kubectl, is_long_run, pintle, released};
@@ -17,7 +18,7 @@ use std::path::Path;
 
 /// Returns what has gone wrong; `None` after `SKIPPED`.
 async fn drill(program: &Path, seeds: Range<u64>) -> Option<Vec<String>> {
-    if !Kubectl::is_installed().await || !cluster::has_helm().await {
+    if !Kubectl::is_installed().await || !has_helm().await {
         return None;
     }
 
