@@ -219,7 +219,11 @@ impl World {
         let skew = self.skew.filter(|_| line.starts_with("pintle "));
         let line = skew.map_or(line.to_owned(), |skew| format!("faketime -m -f {skew} {line}"));
         let output = self.shell(&line).await;
-        self.settle(ADMIN).await;
+        // Most commands write nothing, and one small list shows that.
+        let nodes = self.client.send_as_admin("GET", "/api/v1/nodes", "").await;
+        if revision_of(&nodes.text().parse().unwrap()) != self.journal.revision {
+            self.settle(ADMIN).await;
+        }
         self.log.push(format!("$ {line} => {:?}", output.code));
         output
     }

@@ -15,6 +15,10 @@ pub(super) struct Goal<'a> {
 }
 
 impl Goal<'_> {
+    pub(super) fn revision(&self) -> Option<u64> {
+        self.then.as_ref().map(Version::revision)
+    }
+
     /// The changes since `then` that the command must respect.
     pub(super) fn of_others(&self) -> impl Iterator<Item = &Change> {
         self.changes.iter().filter(|(_, is_selected)| !is_selected).map(|(change, _)| *change)

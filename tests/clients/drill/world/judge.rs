@@ -98,11 +98,25 @@ impl<'a> Judge<'a> {
     /// A plan must tell an existing object that differs from an equal one.
     pub(super) fn check_plan(&self, report: &Report) -> Result<(), String> {
         if self.must_refuse() {
-            return Ok(());
+            let is_known = |goal: &Goal<'_>| {
+                goal.changes.iter().any(|(change, is_selected)| {
+                    *is_selected && change.start >= self.journal.lost_until && change.edit().is_some()
+                })
+            };
+            let has_plan = self.invocation.is_revert() && self.required().any(|(_, goal)| is_known(goal));
+            return if has_plan && report.results.is_empty() {
+                Err("the refusal prints no plan".to_owned())
+            } else {
+                Ok(())
+            };
         }
         for (key, goal) in self.required().filter(|(key, goal)| !self.is_reached(key, goal)) {
             let is_planned = report.says(key, &["create", "update", "replace", "delete"]);
-            if !is_planned && !self.is_named(key, goal, report) {
+            // The run completes an object that an earlier one has left without its owner.
+            let versions = goal.then.as_ref().zip(self.journal.now.get(key));
+            let lacks_only_owner =
+                versions.is_some_and(|(then, now)| then.differing_fields(now).iter().eq([OWNERS]));
+            if !is_planned && !lacks_only_owner && !self.is_named(key, goal, report) {
                 return Err(format!("{key:?} differs, and in the plan {NOT_NAMED}"));
             }
         }
@@ -325,8 +339,12 @@ impl<'a> Judge<'a> {
 
     fn check_also_missing(&self, report: &Report) -> Result<(), String> {
         let now = &self.journal.now;
-        if let Some(key) = report.also_missing.iter().find(|key| now.contains_key(key)) {
-            return Err(format!("{key:?} is called missing, but exists"));
+        for key in &report.also_missing {
+            let was_deleted =
+                self.journal.changes.iter().any(|change| change.key == *key && change.is_deletion());
+            if report.results.contains_key(key) || (now.contains_key(key) && !was_deleted) {
+                return Err(format!("{key:?} is called missing, but is selected or was never deleted"));
+            }
         }
 
         let (Source::Since(since) | Source::At(since)) = self.invocation.source else { return Ok(()) };

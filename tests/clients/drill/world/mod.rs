@@ -85,7 +85,7 @@ async fn faults_of_release_0_4_0_are_found() {
     let Some(wrong) = drill(&program, seeds(0..64, 0..64)).await else { return };
     for fault in [judge::IN_OTHER_NAMESPACE, judge::DESPITE_GAP, judge::NOT_NAMED] {
         assert!(
-            wrong.iter().any(|problem| problem.contains(fault)),
+            wrong.iter().any(|problem| problem.lines().next().unwrap().contains(fault)),
             "no {fault:?} in {}",
             wrong.join("\n\n")
         );

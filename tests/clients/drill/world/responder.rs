@@ -2,7 +2,7 @@
 
 use super::cluster::{KUBECONFIG_FLAGS, SNAPSHOT, World};
 use super::goal::{Goal, Goals};
-use super::invocation::{CONSENTS, DELETE_CREATED, INTO_RECREATED, Invocation, Names, OVERWRITE};
+use super::invocation::{CONSENTS, DELETE_CREATED, INTO_RECREATED, Invocation, Names, OVERWRITE, Source};
 use super::journal::{Key, text};
 use super::judge::{Judge, Report};
 use super::release::{SHOP, records};
@@ -10,8 +10,10 @@ use super::script::{Incident, QUIET, Theme, reconcile};
 use crate::drill::Verdict;
 use pintle_testkit::random::Rng;
 use pintle_tests::program::ProgramOutput;
+use regex::Regex;
 use serde_json::Value as Json;
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/drill/chart");
@@ -22,10 +24,15 @@ const MARGIN: Duration = Duration::from_millis(1500);
 /// Part of each usage error of `pintle`.
 const USAGE_ERROR: &str = "try '--help'";
 
+static MOMENT_FLAGS: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"--(since|at)[ =]\S*\w( --until[ =]revision=\d+)?").unwrap());
+
 pub(super) struct Responder<'a> {
     world: &'a mut World,
     incident: &'a Incident<'a>,
     names: Names,
+    /// Whether the user's own command has named the moment before the incident.
+    has_moment: bool,
     /// Advised commands that are still to be run, and all that were ever queued.
     queue: VecDeque<String>,
     seen: BTreeSet<String>,
@@ -35,7 +42,7 @@ impl<'a> Responder<'a> {
     pub(super) fn new(world: &'a mut World, incident: &'a Incident<'a>) -> Responder<'a> {
         let mut names = Names::default();
         names.moments.insert(SNAPSHOT.to_owned(), incident.revision);
-        Responder { world, incident, names, queue: VecDeque::new(), seen: BTreeSet::new() }
+        Responder { world, incident, names, has_moment: true, queue: VecDeque::new(), seen: BTreeSet::new() }
     }
 
     pub(super) async fn respond(&mut self, rng: &mut Rng) -> Result<Verdict, String> {
@@ -62,6 +69,7 @@ impl<'a> Responder<'a> {
 
     async fn undo_own_command(&mut self, rng: &mut Rng) -> Result<bool, String> {
         let command = self.choose_command(rng);
+        self.has_moment = command.contains("MOMENT");
         let revision = self.incident.revision;
         let at = |moment: &str| command.replace("MOMENT", moment);
         let line = at(&format!("revision={revision}"));
@@ -173,6 +181,12 @@ impl<'a> Responder<'a> {
         let journal = &self.world.journal;
         let mut expected = Goals::of(&listed, journal, &journal.changes).objects;
         expected.retain(|key, _| listed.targets.iter().all(|namespace| namespace.name == key.namespace));
+        // The list may hide what controllers have deleted with an owner or a CRD.
+        expected.retain(|key, goal| {
+            let is_dependent =
+                key.kind == "Database" || goal.then.as_ref().is_some_and(|then| then.owner(key).is_some());
+            !is_dependent || output.stdout.contains(&format!("/{} ", key.name))
+        });
 
         let Some(advice) = commands_in(output.stdout.lines().last().unwrap_or_default()).pop() else {
             return if expected.is_empty() {
@@ -183,8 +197,7 @@ impl<'a> Responder<'a> {
         };
         let advised = Goals::of(&self.parse(&advice).await?, journal, &journal.changes).objects;
         for (key, goal) in expected {
-            let revision_of = |goal: &Goal<'_>| goal.then.as_ref().map(|then| then.revision());
-            if advised.get(&key).map(revision_of) != Some(revision_of(&goal)) {
+            if advised.get(&key).map(Goal::revision) != Some(goal.revision()) {
                 return Err(format!("`{advice}` does not undo the listed change of {key:?}"));
             }
         }
@@ -201,7 +214,10 @@ impl<'a> Responder<'a> {
         }
 
         match words[..] {
-            ["pintle", "undelete" | "revert", ..] => self.undo(line).await.map(drop),
+            ["pintle", "undelete" | "revert", ..] => {
+                self.check_moment(&self.parse(line).await?)?;
+                self.undo(line).await.map(drop)
+            }
             ["pintle", "history", ..] => self.read(line).await.map(drop),
             ["kubectl", ..] => {
                 let output = self.read(line).await?;
@@ -213,12 +229,37 @@ impl<'a> Responder<'a> {
         }
     }
 
+    /// Advice must lead to the versions of the user's moment, or to those with which history begins.
+    fn check_moment(&self, advice: &Invocation) -> Result<(), String> {
+        let journal = &self.world.journal;
+        let moment = self.incident.revision.max(journal.lost_until);
+        let source = match advice.source {
+            Source::Since(revision) if self.has_moment && revision != self.incident.revision => {
+                Source::Since(moment)
+            }
+            Source::At(revision) if self.has_moment && revision != self.incident.revision => {
+                Source::At(moment)
+            }
+            _ => return Ok(()),
+        };
+
+        let expected = Goals::of(&Invocation { source, ..advice.clone() }, journal, &journal.changes).objects;
+        let advised = Goals::of(advice, journal, &journal.changes).objects;
+        match advised
+            .iter()
+            .find(|(key, goal)| expected.get(key).map(Goal::revision) != Some(goal.revision()))
+        {
+            Some((key, _)) => Err(format!("it leads to another version of {key:?} than the user's moment")),
+            None => Ok(()),
+        }
+    }
+
     /// Reads the plan of a command, applies it, and returns whether that has succeeded.
     async fn undo(&mut self, line: &str) -> Result<bool, String> {
         self.seen.insert(line.to_owned());
         let invocation = self.parse(line).await?;
         let plan = self.read(line).await?;
-        self.queue_consents(line, &plan);
+        self.queue_flags(line, &plan);
 
         let plan = self.read(&format!("{line} -o json")).await?;
         let journal = &self.world.journal;
@@ -260,7 +301,7 @@ impl<'a> Responder<'a> {
     async fn apply(&mut self, line: &str, original: &str, invocation: &Invocation) -> Result<bool, String> {
         let first_write = self.world.journal.changes.len();
         let output = self.run(&format!("{line} --apply -o json")).await?;
-        self.queue_consents(original, &output);
+        self.queue_flags(original, &output);
 
         let report = Report::parse(&output.stdout)?;
         let is_success = output.code == Some(0);
@@ -304,13 +345,24 @@ impl<'a> Responder<'a> {
         Ok(output)
     }
 
-    /// Queues the command again, with all the flags that its output has advised.
-    fn queue_consents(&mut self, line: &str, output: &ProgramOutput) {
-        let prose: String = printed(output).split('`').step_by(2).collect();
+    /// Queues the command again with the flags that its output has advised without a whole command.
+    fn queue_flags(&mut self, line: &str, output: &ProgramOutput) {
+        let printed = printed(output);
+        let prose =
+            commands_in(&printed).iter().fold(printed.clone(), |rest, command| rest.replace(command, ""));
+
         let advised = CONSENTS.iter().filter(|flag| prose.contains(*flag) && !line.contains(*flag));
         let flags: String = advised.map(|flag| format!(" {flag}")).collect();
         if !flags.is_empty() {
             self.enqueue(format!("{line}{flags}"));
+        }
+
+        // Otherwise the writes of each run would lead to advice with a later end.
+        if !line.contains("--until") {
+            for advised in MOMENT_FLAGS.find_iter(&prose).filter(|found| found.as_str().contains("revision="))
+            {
+                self.enqueue(MOMENT_FLAGS.replace(line, advised.as_str()).into_owned());
+            }
         }
     }
 

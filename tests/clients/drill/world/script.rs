@@ -72,7 +72,9 @@ impl Setting {
 
         let storage = match theme {
             Theme::Gap | Theme::Snapshot => Storage::Disk,
-            _ => rng.choose(&[Storage::Memory, Storage::Memory, Storage::Disk, Storage::DiskWithHistory]),
+            // A server with a disk takes several times the CPU time to start.
+            _ if rng.one_in(5) => rng.choose(&[Storage::Disk, Storage::DiskWithHistory]),
+            _ => Storage::Memory,
         };
         let maker = if theme == Theme::LibraryRelease { makers[round % 3] } else { rng.choose(&makers) };
         let skew = (theme == Theme::SkewedClock || rng.one_in(4)).then_some(skews[round % skews.len()]);
