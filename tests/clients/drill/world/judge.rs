@@ -185,7 +185,12 @@ impl<'a> Judge<'a> {
         for path in after.differing_fields(then).iter().filter(|path| written(path)) {
             // An object whose owner is gone comes back without the reference.
             let is_orphan = path == OWNERS && !after.fields.contains_key(OWNERS);
-            if !is_orphan && !is_value_of_others(goal, path, after) {
+            // A selected deletion may have removed what somebody else had created again. That is a later change, too.
+            let mut created =
+                goal.of_others().filter(|change| change.before.is_none()).flat_map(|change| &change.after);
+            let is_of_recreated = self.invocation.is_revert()
+                && created.any(|version| version.fields.get(path) == after.fields.get(path));
+            if !is_orphan && !is_of_recreated && !is_value_of_others(goal, path, after) {
                 return Err(format!(
                     "{path} is {:?}, and was {:?}",
                     after.fields.get(path),
