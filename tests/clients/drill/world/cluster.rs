@@ -210,6 +210,10 @@ impl World {
         self.log.push(format!("{} is in {SNAPSHOT}", self.journal.revision));
     }
 
+    pub(super) fn copy_snapshot_to(&self, other: &World) {
+        std::fs::copy(self.directory.path().join(SNAPSHOT), other.directory.path().join(SNAPSHOT)).unwrap();
+    }
+
     pub(super) fn has_file(&self, name: &str) -> bool {
         self.directory.path().join(name).exists()
     }

@@ -234,6 +234,25 @@ impl Journal {
         }
     }
 
+    /// Enters the objects of another cluster as if this user had deleted them before history began. Returns the revision
+    /// at which they existed. Only a new journal can do that.
+    pub(super) fn record_foreign(&mut self, user: &str, state: State) -> u64 {
+        assert!(self.changes.is_empty());
+        for (key, version) in state {
+            let change = |before, after, start| Change {
+                key: key.clone(),
+                before,
+                after,
+                user: user.to_owned(),
+                start,
+                end: start + 1,
+            };
+            self.changes.extend([change(None, Some(version.clone()), 0), change(Some(version), None, 1)]);
+        }
+        self.lost_until = 2;
+        1
+    }
+
     pub(super) fn state_at(&self, revision: u64) -> State {
         let mut state = State::new();
         for change in self.changes.iter().filter(|change| change.end <= revision) {

@@ -26,14 +26,14 @@ use futures_util::{StreamExt, stream};
 use pintle_testkit::random::Rng;
 use pintle_tests::{Directory, Kubectl, is_long_run, pintle, program, released, skip, wait_for_turn};
 use responder::Responder;
-use script::{Setting, THEMES};
+use script::{Setting, THEMES, Theme};
 use std::ops::Range;
 use std::path::Path;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
 /// Most of a seed is waiting: for the deletion of a namespace, and for an undo to read its objects back.
-const SEEDS_AT_ONCE: usize = 16;
+const SEEDS_AT_ONCE: usize = 18;
 
 /// Returns what has gone wrong; `None` after `SKIPPED`.
 async fn drill(program: &Path, seeds: Range<u64>) -> Option<Vec<String>> {
@@ -59,7 +59,11 @@ async fn run_seed(program: &Path, seed: u64) -> Verdict {
     let mut rng = Rng::new(seed);
     let setting = Setting::choose(seed, &mut rng);
     let mut world = World::start(program, &setting).await;
-    let incident = script::play(&mut world, &mut rng, &setting).await;
+    let mut incident = script::play(&mut world, &mut rng, &setting).await;
+    if setting.theme == Theme::OtherCluster {
+        let lost = std::mem::replace(&mut world, World::start(program, &setting).await);
+        script::take_over(&mut world, &lost, &mut rng, &mut incident).await;
+    }
 
     match Responder::new(&mut world, &incident).respond(&mut rng).await {
         Ok(verdict) => verdict,

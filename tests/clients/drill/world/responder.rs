@@ -129,7 +129,7 @@ impl<'a> Responder<'a> {
         let users = if rng.one_in(2) { format!("--user {culprit}") } else { "--all-users".to_owned() };
 
         let kind = match setting.theme {
-            Theme::Snapshot => 10 + rng.below(2),
+            Theme::Snapshot | Theme::OtherCluster => 10 + rng.below(2),
             Theme::LibraryRelease => rng.choose(&[0, 0, 0, 3, 7]),
             Theme::Gap | Theme::SkewedClock | Theme::OtherUsers => rng.below(8),
             Theme::ReusedName => rng.choose(&[0, 3, 5, 5, 7, 8, 8, 8]),

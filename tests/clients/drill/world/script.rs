@@ -28,17 +28,20 @@ pub(super) enum Theme {
     Gap,
     SkewedClock,
     Snapshot,
+    /// The snapshot is restored into a new cluster.
+    OtherCluster,
     ListOfChanges,
     OtherUsers,
 }
 
-pub(super) const THEMES: [Theme; 8] = [
+pub(super) const THEMES: [Theme; 9] = [
     Theme::Recreation,
     Theme::ReusedName,
     Theme::LibraryRelease,
     Theme::Gap,
     Theme::SkewedClock,
     Theme::Snapshot,
+    Theme::OtherCluster,
     Theme::ListOfChanges,
     Theme::OtherUsers,
 ];
@@ -71,7 +74,7 @@ impl Setting {
         let skews = ["-200s", "+200s", "-20s", "+2d"];
 
         let storage = match theme {
-            Theme::Gap | Theme::Snapshot => Storage::Disk,
+            Theme::Gap | Theme::Snapshot | Theme::OtherCluster => Storage::Disk,
             // A server with a disk takes several times the CPU time to start.
             _ if rng.one_in(5) => rng.choose(&[Storage::Disk, Storage::DiskWithHistory]),
             _ => Storage::Memory,
@@ -151,7 +154,7 @@ pub(super) async fn play<'a>(world: &mut World, rng: &mut Rng, setting: &'a Sett
     // An undo that goes too far back loses this, and so does GitOps when it creates the object again.
     world.patch(culprit, &Key::new("ConfigMap", SHOP, "a"), json!({"data": {"mode": "good"}})).await;
 
-    if setting.theme == Theme::Snapshot {
+    if matches!(setting.theme, Theme::Snapshot | Theme::OtherCluster) {
         world.save_snapshot().await;
     }
     if setting.storage != Storage::Memory && rng.one_in(3) {
@@ -171,6 +174,21 @@ pub(super) async fn play<'a>(world: &mut World, rng: &mut Rng, setting: &'a Sett
     Incident { setting, culprit: culprit.user, revision, quiet_since }
 }
 
+/// Gives a new cluster the snapshot of a lost one. GitOps or another team may have been there first.
+pub(super) async fn take_over(world: &mut World, lost: &World, rng: &mut Rng, incident: &mut Incident<'_>) {
+    lost.copy_snapshot_to(world);
+    incident.revision = world.journal.record_foreign(incident.culprit, lost.journal.now.clone());
+    world.log.push("the incident begins with a new cluster".to_owned());
+
+    world.put(GITOPS, &Key::of_namespace("blog"), json!({})).await;
+    match rng.below(4) {
+        0 => take(ReuseName, world, rng, incident.setting).await,
+        1 => reconcile(world).await,
+        2 => world.put(GITOPS, &Key::new(CRD, "", DATABASES), crd()).await,
+        _ => {}
+    }
+}
+
 fn choose_steps(rng: &mut Rng, theme: Theme) -> Vec<Step> {
     let mut steps = vec![rng.choose(&MISTAKES)];
     for _ in 0..rng.below(3) {
@@ -187,6 +205,7 @@ fn choose_steps(rng: &mut Rng, theme: Theme) -> Vec<Step> {
         Theme::OtherUsers => {
             steps.extend([Repoint, Edit, EditByOthers, EditByOthers, rng.choose(&OF_OTHERS)])
         }
+        Theme::OtherCluster => steps.clear(),
         Theme::SkewedClock | Theme::ListOfChanges => steps.insert(0, Edit),
     }
     steps
@@ -277,18 +296,10 @@ fn choose_existing(world: &World, rng: &mut Rng, titles: &[&str]) -> Option<Key>
 pub(super) async fn reconcile(world: &mut World) {
     let password = format!("generated-{}", world.journal.changes.len());
     let labels = json!({"app": "web"});
-    let version = json!({
-        "name": "v1", "served": true, "storage": true,
-        "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
-    });
-    let names = json!({"plural": "databases", "kind": "Database"});
     let template = json!({"metadata": {"labels": labels}, "spec": pod_spec("a")});
     let source = [
         ("Namespace shop", json!({"metadata": {"labels": {"team": "a"}}})),
-        (
-            "CustomResourceDefinition databases.example.com",
-            json!({"spec": {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]}}),
-        ),
+        ("CustomResourceDefinition databases.example.com", crd()),
         (
             "ClusterRole reader",
             json!({"rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]}),
@@ -316,6 +327,15 @@ pub(super) async fn reconcile(world: &mut World) {
         object["metadata"] = json!({"ownerReferences": [owner]});
         world.put(OPERATOR, &login, object).await;
     }
+}
+
+fn crd() -> Json {
+    let version = json!({
+        "name": "v1", "served": true, "storage": true,
+        "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
+    });
+    let names = json!({"plural": "databases", "kind": "Database"});
+    json!({"spec": {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]}})
 }
 
 fn secret(password: &str) -> Json {
