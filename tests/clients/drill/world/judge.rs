@@ -304,7 +304,13 @@ impl<'a> Judge<'a> {
         let waits =
             ["Deployment", "Database"].contains(&key.kind.as_str()) && report.named.iter().any(has_failed);
 
+        // An undelete deletes no later record, and a release can't have two deployed ones.
+        let is_outdated_record = !invocation.is_revert()
+            && key.is_record()
+            && records(now).last().is_some_and(|(_, newest)| !self.goals.objects.contains_key(newest));
+
         (is_contested && !may_overwrite)
+            || is_outdated_record
             || is_upgraded_since
             || self.is_foreign(key, goal)
             || self.is_changed_since_saving(goal)

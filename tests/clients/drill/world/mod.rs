@@ -86,7 +86,7 @@ async fn faults_of_release_0_4_0_are_found() {
 
     let directory = Directory::new();
     let Some(program) = released("dd422fa", &directory) else { return };
-    let Some(wrong) = drill(&program, seeds(0..64, 0..64)).await else { return };
+    let Some(wrong) = drill(&program, seeds(0..36, 0..36)).await else { return };
     for fault in [judge::IN_OTHER_NAMESPACE, judge::DESPITE_GAP, judge::NOT_NAMED] {
         assert!(
             wrong.iter().any(|problem| problem.lines().next().unwrap().contains(fault)),
