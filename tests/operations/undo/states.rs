@@ -344,28 +344,29 @@ async fn plans_of_release_0_4_are_applied_and_keep_out_of_a_later_namespace() {
 }
 
 #[tokio::test]
-async fn service_is_not_replaced_at_the_cost_of_its_endpoints_or_for_nothing() {
+async fn service_keeps_its_address_and_its_endpoints() {
     let dev = &mut start_dev().await;
     let [services, endpoints] =
         ["services", "endpoints"].map(|plural| format!("{NAMESPACES}/default/{plural}"));
     let path = format!("{services}/web");
     dev.ok("POST", &services, &service("10.0.0.7")).await;
     delete(dev, &path).await;
-    let new = dev.ok("POST", &services, &service("10.0.0.8")).await;
-    dev.ok("POST", &endpoints, &named("web")).await;
+    let since = revision_of(&dev.ok("POST", &endpoints, &named("web")).await);
+    let mut new = service("10.0.0.8");
+    new["spec"]["ports"] = json!([{"port": 81}]);
+    let new = dev.ok("POST", &services, &new).await;
 
-    let line = "undelete svc/web --overwrite --apply";
-    assert_has(&run_with_difference(dev, line).await, &["its hand-written Endpoints would go with it"]);
+    let revert = format!("revert svc/web --since {since} --delete-created --apply");
+    assert_has(&run_with_difference(dev, &revert).await, &["its hand-written Endpoints would go with it"]);
 
-    delete(dev, &format!("{endpoints}/web")).await;
-    let mut other = service("10.0.0.7");
-    other["metadata"]["name"] = "other".into();
-    dev.ok("POST", &services, &other).await;
-    assert_has(&run_with_difference(dev, line).await, &["the server also rejects the former object"]);
-    assert_eq!(dev.ok("GET", &path, "").await.uid(), new.uid());
-
-    delete(dev, &format!("{services}/other")).await;
-    assert_has(&run(dev, line).await, &["replaced Service default/web"]);
+    assert_has(
+        &run_with_difference(dev, "undelete svc/web --overwrite --apply").await,
+        &["keeps its new ClusterIP"],
+    );
+    let live = dev.ok("GET", &path, "").await;
+    assert_eq!((live.uid(), live.items_at(&["spec", "ports"])[0]["port"].as_int()), (new.uid(), Some(80)));
+    assert!(!run(dev, "undelete svc/web").await.contains("--overwrite"));
+    dev.ok("GET", &format!("{endpoints}/web"), "").await;
 }
 
 #[tokio::test]

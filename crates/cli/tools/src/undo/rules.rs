@@ -119,11 +119,10 @@ pub(super) fn without_controller_annotations(mut object: Value) -> Value {
 
 /// The ClusterIPs and node ports of a Service.
 pub(super) fn allocations(former: &Former) -> Vec<String> {
-    if former.is("Service") { addresses(&former.object) } else { Vec::new() }
-}
-
-fn addresses(service: &Value) -> Vec<String> {
-    let spec = &service["spec"];
+    if !former.is("Service") {
+        return Vec::new();
+    }
+    let spec = &former.object["spec"];
     let ports =
         spec.items_at(&["ports"]).iter().map(|port| &port["nodePort"]).chain([&spec["healthCheckNodePort"]]);
     let addresses =
@@ -463,21 +462,15 @@ pub(super) fn remove_taken_addresses(service: &mut Value, status: &Value) -> Opt
     (*service != before).then_some(difference)
 }
 
-/// Removes from a Service the ClusterIPs and node ports that another one has, and gives up when it is deleted.
-pub(super) fn remove_addresses_of(service: &mut Value, other: &Value) {
-    let held = addresses(other);
-    let is_held = |port: &Value| port.as_int().is_some_and(|port| held.contains(&port.to_string()));
-    if service.texts_at(&["spec", "clusterIPs"]).any(|ip| held.iter().any(|held| held == ip)) {
-        remove_cluster_ips(service);
+/// No update can change the ClusterIPs of a Service, so the former one takes those of the `live` one. Returns the difference.
+pub(super) fn take_cluster_ips(service: &mut Value, live: &Value) -> Option<String> {
+    if service["spec"]["clusterIP"] == live["spec"]["clusterIP"] {
+        return None;
     }
-    if is_held(&service["spec"]["healthCheckNodePort"]) {
-        service.take_at(&["spec", "healthCheckNodePort"]);
+    for field in ["clusterIP", "clusterIPs"] {
+        set(service, &["spec", field], live["spec"][field].clone());
     }
-    if let Some(ports) = service.entry_at(&["spec", "ports"]).and_then(Value::as_list_mut) {
-        for port in ports.make_mut().iter_mut().filter(|port| is_held(&port["nodePort"])) {
-            port.take_at(&["nodePort"]);
-        }
-    }
+    Some("it keeps its new ClusterIP, which its clients use now".to_owned())
 }
 
 /// A headless Service stays one.

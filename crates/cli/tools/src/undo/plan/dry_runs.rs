@@ -21,15 +21,10 @@ pub(super) async fn update(
 pub(super) async fn create(target: Target<'_>, step: &Step) -> Result<Option<StepError>, StepError> {
     let url = format!("{}?dryRun=All&fieldManager={CREATE_MANAGER}", step.former.collection()?);
     let mut object = step.wanted.clone();
-    match &step.displaced {
-        // Nothing is deleted for a Service that would not get its addresses.
-        Some(displaced) if step.former.is("Service") => rules::remove_addresses_of(&mut object, displaced),
-        // If these are taken, the create asks for new ones.
-        None if step.former.is("Service") => {
-            rules::remove_cluster_ips(&mut object);
-            rules::remove_node_ports(&mut object);
-        }
-        _ => {}
+    // If these are taken, the create asks for new ones.
+    if step.former.is("Service") {
+        rules::remove_cluster_ips(&mut object);
+        rules::remove_node_ports(&mut object);
     }
 
     // The server looks for the name last, so it has accepted all else.

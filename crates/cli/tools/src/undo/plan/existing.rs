@@ -16,14 +16,21 @@ pub(super) async fn plan(target: Target<'_>, step: &mut Step) -> Result<(), Step
 
     let is_another = live.uid() != step.uid();
     step.remarks.extend(is_another.then(|| "it was created again".to_owned()));
+    let [mut wanted, found] = rules::comparable(&step.former, &live);
+    if step.former.is("Service")
+        && let Some(difference) = rules::take_cluster_ips(&mut wanted, &found)
+    {
+        step.differences.push(difference);
+        step.is_pinned = wanted == found;
+    }
+
     let Some(difference) = verify::difference_of_existing(target, step, &live) else { return Ok(()) };
-    if !target.args.choices.overwrite {
+    if !target.args.choices.overwrite || step.is_pinned {
         step.mismatch = Some(difference);
         return Ok(());
     }
 
     // All that differs is undone like one edit.
-    let [wanted, found] = rules::comparable(&step.former, &live);
     let edits = vec![Edit::new(&wanted, &found)];
     step.action = Action::Update(edits.clone());
     step.wanted = Value::Null;

@@ -35,7 +35,10 @@ pub(super) async fn plan(
         return Ok(());
     }
     match (dry_runs::update(target, step, &undone.object).await?, step.replacement.clone()) {
-        (Some(error), Some(replacement)) if error.has_code(StatusCode::UNPROCESSABLE_ENTITY) => {
+        // A Service is never replaced: its Endpoints and its addresses would go, and the former ones may be taken.
+        (Some(error), Some(replacement))
+            if error.has_code(StatusCode::UNPROCESSABLE_ENTITY) && !step.former.is("Service") =>
+        {
             plan_replacement(target, step, &replacement).await?;
         }
         (Some(error), _) if error.has_code(StatusCode::CONFLICT) => {

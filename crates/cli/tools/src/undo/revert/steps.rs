@@ -345,12 +345,8 @@ fn undo_replacement(step: &mut Step, created: &Former) {
         rules::set(&mut before, &["spec", "volumeName"], created.object["spec"]["volumeName"].clone());
     }
 
-    // No update can change these.
-    if step.former.is("Service") && before["spec"]["clusterIP"] != created.object["spec"]["clusterIP"] {
-        step.differences.push("it was replaced, and keeps its new ClusterIP".to_owned());
-        for field in ["clusterIP", "clusterIPs"] {
-            rules::set(&mut before, &["spec", field], created.object["spec"][field].clone());
-        }
+    if step.former.is("Service") {
+        step.differences.extend(rules::take_cluster_ips(&mut before, &created.object));
     }
     let [before, after] = [before, created.object.clone()].map(rules::without_controller_annotations);
     step.action = Action::Update(vec![Edit::new(&before, &after)]);
