@@ -420,7 +420,10 @@ async fn release_that_has_gone_on_is_not_mixed_with_its_stored_state() {
     dev.ok("POST", SECRETS, &record(3, "deployed")).await;
     let upgraded = dev.ok("PATCH", &path, &json!({"data": {"a": "3"}})).await;
     assert!(!run_with_difference(dev, &line).await.contains("--overwrite"));
-    assert_has(&run_with_difference(dev, &format!("{line} --overwrite")).await, &["the later revision 3"]);
+    assert_has(
+        &run_with_difference(dev, &format!("{line} --overwrite")).await,
+        &["has gone on to revision 3"],
+    );
     assert_eq!(dev.ok("GET", &path, "").await, upgraded);
 
     for revision in 1..=3 {
@@ -432,6 +435,14 @@ async fn release_that_has_gone_on_is_not_mixed_with_its_stored_state() {
 
     run(dev, &format!("{line} --overwrite")).await;
     assert_eq!(dev.ok("GET", &path, "").await.text_at(&["data", "a"]), "1");
+
+    // Helm prunes the first records, so a new installation may share no name with the stored ones.
+    delete(dev, &record_path(1)).await;
+    delete(dev, &record_path(2)).await;
+    dev.ok("POST", SECRETS, &record(1, "deployed")).await;
+    let by_name = "undelete secret/sh.helm.release.v1.app.v2 --overwrite --apply";
+    assert_has(&run_with_difference(dev, by_name).await, &["has gone on to revision 1"]);
+    assert_eq!(dev.status("GET", &record_path(2), "").await, 404);
 }
 
 #[tokio::test]
@@ -445,4 +456,23 @@ async fn earlier_deletion_of_the_name_is_named() {
             has_note
         );
     }
+}
+
+#[tokio::test]
+async fn replacement_takes_no_dependent_whose_deletion_may_have_to_wait() {
+    let dev = &mut start_dev().await;
+    let path = format!("{SECRETS}/a");
+    let frozen =
+        |value: &str| json!({"metadata": {"name": "a"}, "immutable": true, "stringData": {"key": value}});
+    let since = revision_of(&dev.ok("POST", SECRETS, &frozen("old")).await);
+    delete(dev, &path).await;
+    let new = dev.ok("POST", SECRETS, &frozen("new")).await;
+    let owners = json!([{"apiVersion": "v1", "kind": "Secret", "name": "a", "uid": new.uid()}]);
+    dev.ok("POST", CONFIG_MAPS, &json!({"metadata": {"name": "child", "ownerReferences": owners}})).await;
+
+    let output =
+        run_with_difference(dev, &format!("revert ns/default --since {since} --delete-created --apply"))
+            .await;
+    assert_has(&output, &["ConfigMap default/child would go with it"]);
+    assert_eq!(dev.ok("GET", &path, "").await, new);
 }

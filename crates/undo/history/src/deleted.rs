@@ -118,9 +118,9 @@ async fn note_on_earlier_deletion(
     let earlier =
         versions.iter().find(|version| version.is_deletion() && revisions.contains(&version.revision))?;
     Some(format!(
-        "{title} had been deleted before, at about {}, and this is the one that was created after that. For the earlier one, name a \
+        "{title} had been deleted before, at {}, and this is the one that was created after that. For the earlier one, name a \
          moment before its deletion with --at.",
-        earlier.time
+        source.just_before(earlier)
     ))
 }
 

@@ -3,6 +3,7 @@
 
 use super::HistoryArgs;
 use crate::history_client::{HistoryClient, object_arguments, shell_word};
+use crate::undo::is_own_manager;
 use pintle_reports::history::{ChangeAction, ObjectChange};
 use std::collections::BTreeMap;
 
@@ -60,6 +61,12 @@ impl UndoCommand {
             return;
         }
 
+        // No revert selects the writes of an earlier one, and it can't go back beyond them.
+        if change.managers.iter().any(|manager| is_own_manager(manager)) {
+            self.last = None;
+            return;
+        }
+
         let period = Period::of(change);
         self.all = Some(self.all.map_or(period, |all| all.then(period)));
         // The end of a deletion is a part of the change that has begun it.
@@ -78,7 +85,7 @@ impl UndoCommand {
 
     /// `is_list` is false for the changes of one object.
     pub(super) fn lines(&self, client: &HistoryClient, args: &HistoryArgs, is_list: bool) -> Vec<String> {
-        let (Some(all), Some(last)) = (self.all, self.last) else { return Vec::new() };
+        let Some(all) = self.all else { return Vec::new() };
         let revert = |scope: &str, period: Period| {
             client.advice.pintle(&format!("revert {scope} {}", period.flags(args)))
         };
@@ -88,7 +95,7 @@ impl UndoCommand {
             .map(|((namespace, object), period)| (object_arguments(object, namespace), *period));
 
         if !is_list {
-            let command = objects.next().map(|(object, _)| revert(&object, last));
+            let command = objects.next().zip(self.last).map(|((object, _), last)| revert(&object, last));
             return Vec::from_iter(command.map(|command| format!("To undo the last change: {command}")));
         }
 

@@ -61,7 +61,7 @@ const CREATE_MANAGER: &str = "pintle-undelete";
 const UPDATE_MANAGER: &str = "pintle-revert";
 
 /// Whether these commands write with this field manager.
-fn is_own_manager(manager: &str) -> bool {
+pub(crate) fn is_own_manager(manager: &str) -> bool {
     [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager)
 }
 

@@ -79,9 +79,7 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
     let is_bound_again = claim.live.as_ref().is_some_and(|live| live.uid() == bound_to);
 
     // Only a reference to the former claim shows that it is the same volume. A free one may have another team's data.
-    let reserved_for = ["namespace", "name"].map(|field| volume.text_at(&["spec", "claimRef", field]));
-    let is_reserved = reserved_for == [claim.former.object.namespace(), claim.former.object.name()];
-    if is_free && !is_reserved && claim.live.is_none() && !target.args.choices.rebind_volumes {
+    if is_free && claim.live.is_none() && !target.args.choices.rebind_volumes {
         return Err(StepError::Refused(format!(
             "a free volume has the name {name}, but may be another one; if it has the data of this claim, pass --rebind-volumes"
         )));

@@ -41,9 +41,10 @@ pub(super) async fn check(target: Target<'_>, work: &mut Work, known: Option<Dep
     let rows: HashSet<String> = steps.iter().chain(skipped).map(|step| step.uid().to_owned()).collect();
     let deleted: HashSet<String> =
         steps.iter().filter_map(|step| Some(step.deleted()?.uid().to_owned())).collect();
-    let may_go = |owner: &Value, dependent: &Former| {
+    let may_go = |is_last: bool, owner: &Value, dependent: &Former| {
         let uid = dependent.object.uid();
-        deleted.contains(uid)
+        // When an object is replaced, it is not known yet whether the deletions at the end will have to wait.
+        (is_last && deleted.contains(uid))
             || (!rows.contains(uid) && !protected.contains(uid) && was_made_for(owner, dependent))
     };
 
@@ -70,7 +71,11 @@ pub(super) async fn check(target: Target<'_>, work: &mut Work, known: Option<Dep
                 )
             }
             Ok(dependents) => {
-                match dependents.of(owner.uid()).into_iter().find(|other| !may_go(owner, other)) {
+                match dependents
+                    .of(owner.uid())
+                    .into_iter()
+                    .find(|other| !may_go(step.comes_last(), owner, other))
+                {
                     Some(lost) => format!("{} would go with it", lost.title()),
                     None => continue,
                 }

@@ -1,11 +1,11 @@
-//! Helm's next upgrade starts from the newest record of a release. So that record must be one of the plan, and of a finished run.
-//! A release that has gone on since is not mixed with its stored state: only its missing objects come back.
+//! Helm's next upgrade starts from the newest record of a release, and only one record may be deployed. So a plan that brings back the
+//! current record of a release leaves that release alone if the cluster has another current one, which no row replaces.
 
 use crate::api_client::segment;
 use crate::undo::helm::{self, Record, Release};
 use crate::undo::step::{Action, Former, Step};
 use crate::undo::{StepError, Target, rules, verify};
-use pintle_meta::Object;
+use pintle_meta::{Object, Value};
 use std::collections::{BTreeMap, HashSet};
 
 pub(super) async fn check(target: Target<'_>, steps: &mut [Step], skipped: &[Step]) -> Result<(), StepError> {
@@ -21,6 +21,9 @@ pub(super) async fn check(target: Target<'_>, steps: &mut [Step], skipped: &[Ste
     for (path, records) in releases {
         let (&revision, &position) = records.last_key_value().expect("a release is only added with a record");
         let newest = steps[position].former.clone();
+        if !records.values().any(|position| is_current(&steps[*position].former.object)) {
+            continue;
+        }
         if helm::is_running(&newest.object) {
             let status = helm::status(&newest.object);
             let text = format!(
@@ -30,19 +33,25 @@ pub(super) async fn check(target: Target<'_>, steps: &mut [Step], skipped: &[Ste
         }
 
         let live = target.get(&path).await?.unwrap_or_default();
-        let later = live.items_at(&["items"]).iter().filter_map(|object| {
+        let others = live.items_at(&["items"]).iter().filter_map(|object| {
             let mut other = newest.clone();
             rules::set(&mut other.object, &["metadata", "name"], object.name().into());
-            Record::of(&other).filter(|record| record.revision > revision && !rows.contains(&other.title()))
+            let record = Record::of(&other).filter(|_| !rows.contains(&other.title()))?;
+            (record.revision > revision || is_current(object)).then_some(record.revision)
         });
         let is_another = |position: &usize| {
             matches!(steps[*position].action, Action::Compare) && steps[*position].mismatch.is_some()
         };
 
-        if let Some(later) = later.map(|record| record.revision).max() {
-            let reason =
-                format!("its release has the later revision {later}, so only Helm's rollback sets it back");
+        if let Some(other) = others.max() {
+            let reason = format!(
+                "its release has gone on to revision {other}, so it is left alone; use the rollback of Helm, or uninstall the release first"
+            );
             leave_release_alone(steps, &newest, &reason);
+        } else if records.values().any(|position| steps[*position].replacement.is_some()) {
+            let remark =
+                "objects that only the new installation has stay, and no longer belong to the release";
+            steps[position].remarks.push(remark.to_owned());
         } else if records.values().any(is_another) {
             for position in records.values() {
                 leave_out(
@@ -53,6 +62,11 @@ pub(super) async fn check(target: Target<'_>, steps: &mut [Step], skipped: &[Ste
         }
     }
     Ok(())
+}
+
+/// Whether Helm takes a record for the state of its release, and not for a part of its history.
+fn is_current(record: &Value) -> bool {
+    helm::status(record) == "deployed" || helm::is_running(record)
 }
 
 fn is_stored_state(step: &Step) -> bool {
@@ -67,7 +81,7 @@ fn leave_release_alone(steps: &mut [Step], record: &Former, reason: &str) {
             step.is_pinned = true;
             step.mismatch = step.live.as_ref().and_then(|live| verify::difference(&step.former, live));
             step.differences.push(reason.to_owned());
-        } else if Record::of(&step.former).is_some() || step.live.is_some() || step.displaced.is_some() {
+        } else if !step.is_named || Record::of(&step.former).is_some() {
             leave_out(step, reason);
         }
     }

@@ -4,13 +4,13 @@ use crate::history_client::{HistoryClient, Notes, Parameters, since};
 use crate::undo::helm::{Record, Release};
 use crate::undo::missing::{self, Removed};
 use crate::undo::removals::{former_of, read_changes, removals_in};
-use crate::undo::rules;
 use crate::undo::step::{Action, Step};
+use crate::undo::{edits, rules};
 use pintle_archive::Timestamp;
 use pintle_command::failure::Failure;
 use pintle_meta::Object;
 use pintle_reports::history::{ChangeAction, ObjectChange, When};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 /// Tools that destroy an application delete its objects first, and its namespace within this time.
@@ -68,7 +68,15 @@ impl Surroundings<'_> {
                 last_changes.get(&(removed.former.object.namespace(), object.as_str()))
                     != Some(&ChangeAction::Deleted)
             };
-            Ok(missing::removed_by(&changes)?.into_iter().filter(|removed| !is_back(removed)).collect())
+            let (back, gone): (Vec<_>, Vec<_>) = missing::removed_by(&changes)?.into_iter().partition(is_back);
+            if !back.is_empty() {
+                let titles = BTreeSet::from_iter(back.iter().map(|removed| removed.former.title()));
+                notes.add_remark(format!(
+                    "These were deleted and created again shortly before the namespace, and come back as they were after that: {}.",
+                    edits::listed(Vec::from_iter(titles))
+                ));
+            }
+            Ok(gone)
         });
 
         let removed = or_note(removed, "shortly before the namespace", notes);
