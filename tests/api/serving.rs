@@ -2,11 +2,10 @@
 //! ports, deletes and metrics.
 
 use crate::fixtures::{CONFIG_MAPS, named};
-use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
 use pintle_testkit::eventually;
 use pintle_testkit::pki::private_key;
-use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Protocol, Scrape, TOKEN, request};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 use rustls::pki_types::pem::PemObject;

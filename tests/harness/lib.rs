@@ -12,6 +12,7 @@
 //! KubeadmNode  control plane node with kubeadm's manifests, and a stand-in for its kubelet
 //! Connection  minimal HTTP/1.1 or HTTP/2 client, for headers and bad input
 //! Route       every route that a server has, from its discovery
+//! Scrape      the metrics of a server, parsed
 //! Kubectl     real kubectl, when installed
 //! WebhookServer  responds to an API server as the test plans
 //! manual      the commands of a page in docs/
@@ -41,6 +42,7 @@ pub mod member;
 pub mod program;
 mod released;
 mod routes;
+mod scrape;
 mod server;
 mod shape;
 mod tls;
@@ -61,6 +63,7 @@ pub use kubectl::{Kubectl, KubectlOutput};
 pub use pintle_skip::{external_data, is_long_run, skip};
 pub use released::released;
 pub use routes::Route;
+pub use scrape::{Sample, Scrape};
 pub use server::Server;
 pub use tls::{Identity, Tls};
 pub use turn::wait_for_turn;

@@ -2,11 +2,10 @@
 
 use super::{Audited, policy};
 use crate::fixtures::CONFIG_MAPS;
-use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, MEMORY, Planned, WebhookServer};
+use pintle_tests::{Apiserver, Directory, MEMORY, Planned, Scrape, WebhookServer};
 
 fn respond(code: u16) -> Planned {
     Planned::Body(code, "not JSON".to_owned())

@@ -2,12 +2,11 @@
 
 use super::{crd, custom_object};
 use crate::fixtures::{ADMISSION, CRDS, find_condition, open_schema};
-use crate::metrics::scrape::Scrape;
 use http_body_util::BodyExt;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
-use pintle_tests::{Cluster, Directory, Protocol, TOKEN, member, request, wait_for_turn};
+use pintle_tests::{Cluster, Directory, Protocol, Scrape, TOKEN, member, request, wait_for_turn};
 
 const FOOS: &str = "/apis/example.com/v1/foos";
 const DEFINITION: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com";

@@ -6,9 +6,8 @@ use crate::fixtures::{
     API_SERVICES, PODS, SERVICES, WEBHOOKS, ca_bundle, named, pod_spec, webhook_configuration, webhook_for,
     with,
 };
-use crate::metrics::scrape::Scrape;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Planned, Protocol, WebhookServer};
+use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Planned, Protocol, Scrape, WebhookServer};
 use proxy::{HIDDEN_PORT, Kind, Proxy};
 use serde_json::{Value as Json, json};
 use tokio::net::UnixListener;

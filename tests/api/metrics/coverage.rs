@@ -1,6 +1,5 @@
 //! A scrape has the metrics of kube-apiserver that `docs/reference/metrics.md` does not exclude, and Pintle's own.
 
-use super::scrape::Scrape;
 use crate::fixtures::{
     ADMISSION, API_SERVICES, CONFIG_MAPS, CRDS, PODS, SERVICE_ACCOUNTS, WEBHOOKS, core_rule, crd_version,
     crd_with_versions, named, pod_spec, webhook_conversion, webhook_for, with,
@@ -8,7 +7,7 @@ use crate::fixtures::{
 use pintle_testkit::published_metrics::{
     assert_labels_are_listed, matches, not_served, pintle_only, published,
 };
-use pintle_tests::Apiserver;
+use pintle_tests::{Apiserver, Scrape};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 

@@ -1,10 +1,9 @@
 //! Series of webhooks, policies, bindings, CRDs and APIServices disappear with their objects.
 
 use super::coverage::use_extensions;
-use super::scrape::{Sample, Scrape};
 use crate::fixtures::{ADMISSION, CRDS, SECRETS, crd_with_schema, webhook_configuration, webhook_for};
 use pintle_testkit::eventually;
-use pintle_tests::Cluster;
+use pintle_tests::{Cluster, Sample, Scrape};
 use serde_json::json;
 use std::time::Duration;
 

@@ -4,4 +4,3 @@
 mod coverage;
 mod deleted_objects;
 mod requests;
-pub(crate) mod scrape;

@@ -1,10 +1,9 @@
 //! What requests change in the metrics.
 
-use super::scrape::{Sample, Scrape};
 use crate::fixtures::{CONFIG_MAPS, named};
 use http_body_util::BodyExt;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Protocol, Sample, Scrape, TOKEN, request};
 use rand::distr::{Alphanumeric, SampleString};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -1,40 +1,46 @@
 //! Text of `/metrics`, parsed.
 
-use pintle_tests::Apiserver;
+use crate::apiserver::Apiserver;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// All metrics of a server at one time.
 #[derive(Debug, Default)]
-pub(crate) struct Scrape {
+pub struct Scrape {
     /// Type of each metric.
-    pub(crate) types: BTreeMap<String, String>,
+    pub types: BTreeMap<String, String>,
     /// Names with a help text.
-    pub(crate) with_help: BTreeSet<String>,
-    pub(crate) samples: Vec<Sample>,
+    pub with_help: BTreeSet<String>,
+    /// All lines with a value.
+    pub samples: Vec<Sample>,
 }
 
 /// One line.
 #[derive(Clone, Debug)]
-pub(crate) struct Sample {
+pub struct Sample {
     /// Name, for histograms with `_bucket`, `_sum` or `_count`.
-    pub(crate) name: String,
-    pub(crate) labels: BTreeMap<String, String>,
-    pub(crate) value: f64,
+    pub name: String,
+    /// Values of its labels, by their names.
+    pub labels: BTreeMap<String, String>,
+    /// Value of the series.
+    pub value: f64,
 }
 
 impl Scrape {
-    pub(crate) async fn of(server: &Apiserver) -> Scrape {
+    /// Reads `/metrics`.
+    pub async fn of(server: &Apiserver) -> Scrape {
         Scrape::at(server, "/metrics").await
     }
 
-    pub(crate) async fn at(server: &Apiserver, path: &str) -> Scrape {
+    /// Reads the metrics at another path.
+    pub async fn at(server: &Apiserver, path: &str) -> Scrape {
         let reply = server.get(path).await;
         assert_eq!(reply.status, 200, "{}", reply.text());
         assert!(reply.header("content-type").starts_with("text/plain; version=0.0.4;"), "{reply:?}");
         Scrape::parse(reply.text())
     }
 
-    fn parse(text: &str) -> Scrape {
+    /// Parses the body of a response.
+    pub fn parse(text: &str) -> Scrape {
         let mut scrape = Scrape::default();
         for line in text.lines() {
             if let Some(rest) = line.strip_prefix("# TYPE ") {
@@ -50,7 +56,7 @@ impl Scrape {
     }
 
     /// Sum of all samples with this name and these labels.
-    pub(crate) fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
+    pub fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
         let is_selected = |sample: &&Sample| {
             sample.name == name && labels.iter().all(|(name, value)| sample.label(name) == *value)
         };
@@ -58,14 +64,14 @@ impl Scrape {
     }
 
     /// Samples of a metric, for histograms those of all buckets.
-    pub(crate) fn of_metric<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Sample> {
+    pub fn of_metric<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Sample> {
         self.samples.iter().filter(move |sample| {
             sample.name == name || sample.name.strip_suffix("_bucket").is_some_and(|base| base == name)
         })
     }
 
     /// Names and labels of all series.
-    pub(crate) fn series(&self) -> BTreeSet<String> {
+    pub fn series(&self) -> BTreeSet<String> {
         self.samples.iter().map(|sample| format!("{}{:?}", sample.name, sample.labels)).collect()
     }
 }
@@ -85,7 +91,7 @@ impl Sample {
     }
 
     /// Value of a label; "" if it is absent, as for Prometheus.
-    pub(crate) fn label(&self, name: &str) -> &str {
+    pub fn label(&self, name: &str) -> &str {
         self.labels.get(name).map_or("", String::as_str)
     }
 }
