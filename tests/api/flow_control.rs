@@ -5,8 +5,8 @@ use futures_util::future::join_all;
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
 use pintle_tests::{
-    Apiserver, Cluster, Connection, Directory, MEMORY, Planned, Protocol, Reply, TOKEN, Tls, WebhookServer,
-    member, request,
+    Apiserver, Cluster, Connection, Directory, MEMORY, Planned, Protocol, Reply, Scrape, TOKEN, Tls,
+    WebhookServer, member, request,
 };
 use serde_json::{Value as Json, json};
 use std::time::Duration;
@@ -304,4 +304,37 @@ async fn only_the_leases_of_nodes_are_held_unless_that_is_turned_off() {
             eventually!(renew_leases(&server, &mut kubelets, "kube-node-lease").await).await;
         }
     }
+}
+
+#[tokio::test]
+async fn hold_of_a_heartbeat_is_a_wait_in_a_queue() {
+    let server = Apiserver::in_memory(&["--authorization-mode=AlwaysAllow"]).await;
+    server.until("/api/v1/namespaces/kube-node-lease", 200).await;
+    let mut kubelets = join_all((0..20).map(|_| server.connect(Protocol::H2))).await;
+
+    let mut sent = 0.0;
+    while Scrape::of(&server).await.sum("pintle_held_node_heartbeats_total", &[]) == 0.0 {
+        assert!(sent < 2000.0, "no heartbeat is held");
+        tokio::time::sleep(Duration::from_secs(1)).await;
+
+        let renewals = kubelets.iter_mut().enumerate().map(async |(node, connection)| {
+            let name = format!("node-{node}-{sent}");
+            let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}");
+            let lease = json!({"metadata": {"name": name}}).to_string();
+            assert_eq!(send_as(connection, "kubelet", "PUT", &path, &lease).await.status, 201);
+        });
+        join_all(renewals).await;
+        sent += 20.0;
+    }
+
+    let leases = [("resource", "leases"), ("verb", "PUT")];
+    let scrape = eventually!({
+        let scrape = Scrape::of(&server).await;
+        (scrape.sum("apiserver_request_sli_duration_seconds_count", &leases) == sent).then_some(scrape)
+    })
+    .await;
+    let duration = scrape.sum("apiserver_request_duration_seconds_sum", &leases);
+    let sli = scrape.sum("apiserver_request_sli_duration_seconds_sum", &leases);
+    let queued = scrape.sum("apiserver_flowcontrol_request_wait_duration_seconds_sum", &[]);
+    assert!(queued > 0.0 && (duration - sli - queued).abs() < 0.001, "{duration} s: {sli} s and {queued} s");
 }

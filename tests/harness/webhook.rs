@@ -2,7 +2,7 @@
 
 use crate::certificates::{acceptor, issue, issue_for_service};
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
+use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -42,6 +42,7 @@ pub struct WebhookServer {
 #[derive(Debug)]
 struct State {
     received: Vec<String>,
+    last_headers: HeaderMap,
     /// The last one is repeated.
     planned: VecDeque<Planned>,
 }
@@ -67,7 +68,11 @@ impl WebhookServer {
     async fn start_by(first: Planned, tls: Option<TlsAcceptor>) -> WebhookServer {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let state = Arc::new(Mutex::new(State { received: Vec::new(), planned: [first].into() }));
+        let state = Arc::new(Mutex::new(State {
+            received: Vec::new(),
+            last_headers: HeaderMap::new(),
+            planned: [first].into(),
+        }));
 
         let mut work = JoinSet::new();
         work.spawn(accept(listener, tls, Arc::clone(&state)));
@@ -87,6 +92,11 @@ impl WebhookServer {
     /// Bodies of the requests since the last call.
     pub fn received(&self) -> Vec<String> {
         std::mem::take(&mut self.state.lock().received)
+    }
+
+    /// Headers of the last request.
+    pub fn last_headers(&self) -> HeaderMap {
+        self.state.lock().last_headers.clone()
     }
 
     /// Writes a kubeconfig file that names this server.
@@ -131,6 +141,7 @@ async fn respond(
     request: Request<Incoming>,
     state: Arc<Mutex<State>>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
+    state.lock().last_headers = request.headers().clone();
     let body = request.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
     let text = String::from_utf8_lossy(&body).into_owned();
 

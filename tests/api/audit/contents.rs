@@ -30,9 +30,12 @@ async fn objects_are_recorded_by_level_and_whatever_their_encoding() {
         r#"{"resource":"secrets","namespace":"default","name":"s","apiVersion":"v1"}"#
     );
     assert_eq!(json(event.get("responseStatus")), r#"{"metadata":{},"code":201}"#);
+    // On a busy machine, the request may be slow enough for annotations about its latency.
+    let annotations = event["annotations"].as_map().unwrap().iter();
+    let others = annotations.filter(|(key, _)| !key.starts_with("apiserver.latency.k8s.io/"));
     assert_eq!(
-        json(event.get("annotations")),
-        r#"{"authorization.k8s.io/decision":"allow","authorization.k8s.io/reason":""}"#
+        others.map(|(key, value)| format!("{key}={}", json(Some(value)))).collect::<Vec<_>>(),
+        [r#"authorization.k8s.io/decision="allow""#, r#"authorization.k8s.io/reason="""#]
     );
     assert_eq!(event.text_at(&["user", "username"]), "admin");
 

@@ -4,6 +4,7 @@
 mod cluster;
 mod expressions;
 mod mistakes;
+mod slow_call;
 
 use crate::support::run;
 use cluster::{Cluster, copy_certificates};

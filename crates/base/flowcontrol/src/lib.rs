@@ -2,6 +2,7 @@
 //!
 //! This crate knows nothing of HTTP, objects or storage.
 
+mod call_time;
 mod flow;
 mod usage;
 
@@ -13,5 +14,6 @@ mod operation;
 pub mod priority;
 pub mod slowest_webhook;
 
+pub use call_time::{CallTime, OpenCall};
 pub use flow::Flow;
 pub use usage::{Rejection, RequestUsage, Wait, Waiting, WebhookWait, wait_for_client, wait_for_webhook};

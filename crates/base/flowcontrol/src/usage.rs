@@ -3,9 +3,9 @@
 //! The current task knows the request that it works for. Clients of webhooks and readers of bodies are far from its
 //! handler, and mark its waits through this.
 
-use crate::Flow;
 use crate::operation::Operation;
 use crate::priority::Ticket;
+use crate::{CallTime, Flow};
 use parking_lot::Mutex;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -24,8 +24,8 @@ pub struct RequestUsage {
     pub(crate) operation: OnceLock<Operation>,
     /// Set if flow control rejects the request.
     pub rejection: OnceLock<Rejection>,
-    /// Set if the request is a heartbeat that has waited for the end of its round.
-    pub held: OnceLock<()>,
+    /// Set if the request is a heartbeat: how long it has waited for the end of its round.
+    pub held: OnceLock<Duration>,
     /// Set if the request needs a seat.
     pub(crate) ticket: OnceLock<Arc<Ticket>>,
     pub(crate) webhook_calls: Mutex<Option<WebhookCalls>>,
@@ -33,8 +33,16 @@ pub struct RequestUsage {
     pub sent: crate::accounts::Sent,
     /// The admission webhook that took longest.
     pub slowest_webhook: crate::slowest_webhook::SlowestWebhook,
+    /// Its time in mutating admission webhooks.
+    pub mutating_webhooks: CallTime,
+    /// Its time in validating admission webhooks.
+    pub validating_webhooks: CallTime,
+    /// Its time in requests to storage.
+    pub storage: CallTime,
     cpu_nanos: AtomicU64,
     waited_nanos: [AtomicU64; 3],
+    /// What it has added to `apiserver_flowcontrol_request_wait_duration_seconds`.
+    pub(crate) reported_wait: OnceLock<Duration>,
 }
 
 /// Why flow control rejected a request.
@@ -90,6 +98,19 @@ impl RequestUsage {
     /// Total time of the finished waits of one kind.
     pub fn waited(&self, wait: Wait) -> Duration {
         Duration::from_nanos(self.waited_nanos[wait as usize].load(Ordering::Relaxed))
+    }
+
+    /// Time until flow control has admitted the request, as its metrics report it.
+    pub fn reported_wait(&self) -> Duration {
+        self.reported_wait.get().copied().unwrap_or_default()
+    }
+
+    /// The part of its duration that does not count for service levels: what the metrics of flow control and of
+    /// admission webhooks report. A wait that no metric reports, such as that for a processor, must count.
+    ///
+    /// Upstream: metrics.MonitorRequest
+    pub fn time_outside_of_sli(&self) -> Duration {
+        self.reported_wait() + self.mutating_webhooks.total() + self.validating_webhooks.total()
     }
 
     /// Starts a wait, which ends when the result is dropped.

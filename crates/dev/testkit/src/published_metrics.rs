@@ -12,8 +12,6 @@ const NOT_SERVED: &str = "## Metrics that are not served";
 const OF_API_SERVER: &str = "## Metrics of the API server";
 /// Heading of the last section, whose metrics an API server does not have by itself.
 const OF_STORAGE: &str = "## Metrics of the storage";
-/// Label of `apiserver_request_total` that the table lacks. Only requests of the control plane have it.
-pub const OPTIONAL_LABEL: &str = "system_client";
 
 /// Read when a test runs, so that an edit of the page compiles nothing.
 static PAGE: LazyLock<String> =
@@ -77,7 +75,7 @@ pub fn assert_labels_are_listed<'a>(name: &str, labels: impl Iterator<Item = &'a
     let (histogram, _suffix) = name.rsplit_once('_').unwrap();
     let row = row_of(name).or_else(|| row_of(histogram)).unwrap_or_else(|| panic!("the page lacks {name}"));
 
-    let is_compared = |label: &&str| !matches!(*label, "" | "le" | OPTIONAL_LABEL);
+    let is_compared = |label: &&str| !matches!(*label, "" | "le");
     let cell = row.split(" | ").nth(2).unwrap();
     let listed: BTreeSet<&str> = cell.split(", ").filter(is_compared).collect();
     let found: BTreeSet<&str> = labels.filter(is_compared).collect();

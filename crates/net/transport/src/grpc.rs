@@ -2,8 +2,8 @@
 
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
-use http::Uri;
 use http::uri::PathAndQuery;
+use http::{HeaderMap, Uri};
 use hyper_util::rt::TokioIo;
 use pintle_http2::ClientLimits;
 use prost::Message;
@@ -14,10 +14,12 @@ use std::path::{Path, PathBuf};
 use std::task::{Context, Poll};
 use tokio::net::UnixStream;
 use tonic::client::Grpc;
+use tonic::metadata::MetadataMap;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 use tower_service::Service;
+use tracing::Instrument;
 
 /// Client of one server. Clones share its connection. Messages from the server have at most 4 MiB.
 #[derive(Clone, Debug)]
@@ -55,9 +57,14 @@ impl GrpcClient {
         Q: Message + 'static,
         R: Message + Default + 'static,
     {
+        let mut headers = HeaderMap::new();
+        let span = pintle_calls::grpc_span(method, &mut headers);
+        let mut request = Request::new(request);
+        *request.metadata_mut() = MetadataMap::from_headers(headers);
+
         let mut client = self.ready().await?;
         let method = PathAndQuery::from_static(method);
-        let response = client.unary(Request::new(request), method, ProstCodec::default()).await?;
+        let response = client.unary(request, method, ProstCodec::default()).instrument(span).await?;
         Ok(response.into_inner())
     }
 

@@ -5,6 +5,7 @@
 
 mod audit_context;
 mod header_text;
+mod latency;
 mod metrics;
 mod query;
 mod received;
@@ -15,8 +16,9 @@ mod warnings;
 
 pub use audit_context::{AuditAnnotations, AuditContent, AuditContext, remove_managed_fields};
 pub use header_text::header_text;
+pub use latency::RequestLatency;
 pub use metrics::{
-    DryRun, EndpointLabels, EndpointMetrics, MeasuredRequest, RequestMetrics, Scope, SystemClient, VerbLabel,
+    DryRun, EndpointLabels, EndpointMetrics, Filter, MeasuredRequest, RequestMetrics, Scope, VerbLabel,
 };
 pub use query::Query;
 pub use received::Received;

@@ -187,7 +187,7 @@ pub(crate) static BUILT_IN: LazyLock<HashMap<Str, GroupResource>> = LazyLock::ne
 
 /// The resource of a key without the storage prefix. `None` for keys that are no objects of the API, such as
 /// the bitmaps of allocators and the leases of API servers: kube-apiserver does not encrypt them under `*.*`.
-pub(crate) fn resource_of(key: &[u8]) -> Option<GroupResource> {
+pub fn resource_of(key: &[u8]) -> Option<GroupResource> {
     let key = std::str::from_utf8(key).ok()?;
     let (first, rest) = key.split_once('/')?;
     if let Some(resource) = BUILT_IN.get(first) {

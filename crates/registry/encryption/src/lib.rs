@@ -40,6 +40,7 @@ pub use encryption::Encryption;
 pub use error::DecryptError;
 pub use inventory::{Count, Inventory, InventoryError, InventoryPage, ScanAction, ValueState};
 pub use key_name::KeyName;
+pub use keyring::resource_of;
 pub use measure::is_recent_key_id;
 pub use reload::ReloadError;
 pub use transformer::Decrypted;

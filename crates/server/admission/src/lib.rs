@@ -55,7 +55,6 @@ use pintle_watchcache::WatchCache;
 use plugin_chains::PluginChains;
 use quota::Quotas;
 use std::sync::Arc;
-use tokio::time::Instant;
 
 /// Stages that the steps of a trace belong to.
 const MUTATING_STAGE: &str = "mutating admission";
@@ -105,14 +104,9 @@ impl Admission {
     /// # Errors
     /// The rejection, with kube-apiserver's message; errors of the watch cache and of storage.
     pub async fn mutate(&self, request: &AdmissionRequest<'_>, object: &mut Value) -> Result<(), Status> {
-        let started = Instant::now();
-        let outcome = self.run_mutating(request, object).await;
-        self.mutating_durations.record(
-            request.attributes.operation.position(),
-            outcome.is_err(),
-            started.elapsed(),
-        );
-        outcome
+        self.mutating_durations
+            .measure(request.attributes.operation.position(), self.run_mutating(request, object))
+            .await
     }
 
     /// Upstream: admission.reinvoker
@@ -147,14 +141,9 @@ impl Admission {
         request: &AdmissionRequest<'_>,
         object: &Value,
     ) -> Result<Option<QuotaCharge>, Status> {
-        let started = Instant::now();
-        let outcome = self.run_validating(request, object).await;
-        self.validating_durations.record(
-            request.attributes.operation.position(),
-            outcome.is_err(),
-            started.elapsed(),
-        );
-        outcome
+        self.validating_durations
+            .measure(request.attributes.operation.position(), self.run_validating(request, object))
+            .await
     }
 
     async fn run_validating(

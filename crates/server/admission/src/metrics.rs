@@ -48,6 +48,17 @@ impl AdmissionDurations {
         histogram.record(duration);
     }
 
+    /// Runs `work` and records its duration. As in kube-apiserver, a request that is given up counts as rejected.
+    pub(crate) fn measure<T, E>(
+        &self,
+        operation: usize,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> impl Future<Output = Result<T, E>> {
+        pintle_calls::measure(work, move |outcome, duration| {
+            self.record(operation, !outcome.is_some_and(Result::is_ok), duration);
+        })
+    }
+
     fn histogram(&self, operation: usize, is_rejected: bool) -> Histogram {
         let phase = match self.phase {
             AdmissionPhase::Admit => "admit",

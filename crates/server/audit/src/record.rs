@@ -13,7 +13,7 @@ use super::recorded_body::{Encoding, RecordedBody, is_whole};
 use bytes::Bytes;
 use http::HeaderMap;
 use metrics::{Counter, counter};
-use pintle_context::{AuditAnnotations, AuditContext, Received, RequestInfo};
+use pintle_context::{AuditAnnotations, AuditContext, Received, RequestInfo, RequestLatency};
 use pintle_identity::User;
 use pintle_meta::{KubernetesVersion, Reason, Status};
 use pintle_sources::Sources;
@@ -50,6 +50,7 @@ pub struct AuditRecord {
     pub(super) context: Arc<AuditContext>,
     pub(super) annotations: Arc<AuditAnnotations>,
     pub(super) response: Option<RecordedResponse>,
+    latency: Option<RequestLatency>,
 }
 
 impl AuditRecord {
@@ -80,6 +81,7 @@ impl AuditRecord {
             context,
             annotations: Arc::clone(request.annotations),
             response: None,
+            latency: request.latency.clone(),
         }
     }
 
@@ -216,6 +218,11 @@ impl AuditRecord {
         if self.detail.omitted.has(stage) {
             return None;
         }
+        if stage == Stage::ResponseComplete
+            && let Some(latency) = &self.latency
+        {
+            latency.annotate(&self.annotations);
+        }
         Some(event::encode(self, stage))
     }
 }
@@ -261,6 +268,8 @@ pub struct AuditedRequest<'a> {
     pub deadline: Option<Instant>,
     /// Shared with the stages of the request, which add to them.
     pub annotations: &'a Arc<AuditAnnotations>,
+    /// `None` for a watch, and for a request of a built-in controller.
+    pub latency: Option<RequestLatency>,
 }
 
 impl<'a> From<&'a Received> for AuditedRequest<'a> {
@@ -274,6 +283,7 @@ impl<'a> From<&'a Received> for AuditedRequest<'a> {
             arrived: request.arrived,
             deadline: request.deadline,
             annotations: &request.annotations,
+            latency: RequestLatency::of(request),
         }
     }
 }

@@ -9,7 +9,6 @@ pub mod dial;
 pub mod etcd;
 pub mod key;
 pub mod memory;
-pub mod trace;
 
 mod batcher;
 mod clusters;
@@ -32,6 +31,7 @@ pub use error::{Error, Reason, Result};
 pub use key::KeyRange;
 pub use lease::{Lease, LeaseId, LeaseTimeToLive};
 pub use limits::Limits;
+pub use pintle_calls::trace;
 pub use range::{Consistency, FIRST_PAGE_KEYS, RangeRequest, RangeResponse, Select, read_pages};
 pub use revision::Revision;
 pub use status::{AuthReport, MemberStatus, Status};

@@ -85,7 +85,7 @@ async fn take_seat(
     let permit = Permit(Held::Ticket(Arc::clone(ticket)));
 
     if ticket.take_own_seat() {
-        schema.record_wait(Duration::ZERO);
+        report_wait(ticket, usage, Duration::ZERO);
         ticket.start(ticket.arrived);
     } else {
         // Boxed, so that the futures of all other requests stay small.
@@ -135,6 +135,16 @@ async fn wait_for_seat(
     outcome
 }
 
+/// Gives the metric and the request the same wait. The round of a heartbeat is a queue, too. Exempt requests
+/// have no such metric.
+fn report_wait(ticket: &Ticket, usage: &RequestUsage, for_seat: Duration) {
+    if !ticket.schema.level.is_exempt {
+        let wait = for_seat + usage.held.get().copied().unwrap_or_default();
+        ticket.schema.record_wait(wait);
+        usage.reported_wait.get_or_init(|| wait);
+    }
+}
+
 /// Records a wait in a queue when it ends.
 struct QueueWait<'a> {
     ticket: &'a Ticket,
@@ -145,7 +155,7 @@ struct QueueWait<'a> {
 
 impl Drop for QueueWait<'_> {
     fn drop(&mut self) {
-        self.ticket.schema.record_wait(self.ticket.arrived.elapsed());
+        report_wait(self.ticket, self.usage, self.ticket.arrived.elapsed());
         if self.is_cancelled {
             self.usage.rejection.get_or_init(|| Rejection::Cancelled);
             self.ticket.schema.reject(Rejection::Cancelled);

@@ -102,9 +102,7 @@ impl Schema {
     /// Records the wait of a request that was not rejected on arrival. As in kube-apiserver, it has the label
     /// `execute="true"` also if it gave up.
     pub(super) fn record_wait(&self, time: Duration) {
-        if !self.level.is_exempt {
-            self.waits.get_or_init(|| self.wait_histogram("true")).record(time);
-        }
+        self.waits.get_or_init(|| self.wait_histogram("true")).record(time);
     }
 
     pub(super) fn record_rejection_on_arrival(&self) {

@@ -1,7 +1,7 @@
 //! Every metric of kube-apiserver is defined, or listed in `docs/reference/metrics.md` with a reason.
 
 use super::descriptors::{Descriptor, MetricType, Stability, descriptors};
-use pintle_testkit::published_metrics::{OPTIONAL_LABEL, matches, not_served, pintle_only, published};
+use pintle_testkit::published_metrics::{matches, not_served, pintle_only, published};
 use std::collections::BTreeSet;
 
 /// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`, with the
@@ -67,9 +67,7 @@ fn every_metric_is_served_or_listed() {
         // Metrics with a collector of their own are gauges.
         assert_eq!(type_name(served), row.metric_type.replace("custom", "gauge"), "{}", row.name);
         assert_eq!(buckets(served), row.buckets, "{}", row.name);
-
-        let labels = served.labels.iter().filter(|label| **label != OPTIONAL_LABEL);
-        assert!(labels.eq(&row.labels), "{}: {:?}", row.name, row.labels);
+        assert!(served.labels.iter().eq(&row.labels), "{}: {:?}", row.name, row.labels);
     }
 
     let is_published = |name: &str| published.iter().any(|row| row.name == name);

@@ -2,7 +2,7 @@
 //! OpenID Connect providers. It accepts what Go's net/http accepts.
 //!
 //! ```text
-//! fetch (redirects, gzip, size) > send (pool, retries) > dialer (proxy, TCP or egress, TLS)
+//! fetch (redirects, gzip, size) > send (pool, retries, span) > dialer (proxy, TCP or egress, TLS)
 //! ```
 //! [`HttpClient::send`] never follows a redirect, so it is the one for proxied requests. The timeout of a
 //! request is left to the caller.
@@ -40,6 +40,7 @@ use pintle_http2::ClientLimits;
 use pool::{Pool, Reservation};
 use std::sync::Arc;
 use std::time::Duration;
+use tracing::Instrument;
 
 /// Maximum time that an idle connection stays in the pool.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -115,10 +116,11 @@ impl HttpClient {
         mut request: Request<Body>,
         endpoint: Option<Endpoint>,
     ) -> Result<Response<Incoming>, legacy::Error> {
+        let span = pintle_calls::http_span(&mut request);
         self.dialer.authenticate_to_proxy(&mut request);
         let tls_generation = self.dialer.tls.generation().await;
         let (responding, reservation) = self.start(request, endpoint, tls_generation);
-        let mut response = responding.await?;
+        let mut response = responding.instrument(span).await?;
 
         // The stream is in use until the body is read, and `fetch` keeps the head for that long.
         response.extensions_mut().insert(reservation);

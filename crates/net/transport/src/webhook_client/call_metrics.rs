@@ -26,12 +26,13 @@ impl CallMetrics {
         CallMetrics { host, totals: Mutex::default(), durations: OnceLock::new() }
     }
 
-    pub(super) fn record(&self, result: &Result<Bytes, WebhookError>, duration: Duration) {
-        let code = match result {
+    /// `result` is `None` if the call was cancelled.
+    pub(super) fn record(&self, result: Option<&Result<Bytes, WebhookError>>, duration: Duration) {
+        let code = result.and_then(|result| match result {
             Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => Some(StatusCode::OK),
             Err(WebhookError::Rejected { code, .. }) => Some(*code),
             Err(WebhookError::Unreachable { .. } | WebhookError::TimedOut { .. }) => None,
-        };
+        });
 
         self.totals.lock().entry(code).or_insert_with(|| self.new_total(code)).increment(1);
         self.durations.get_or_init(|| self.new_durations()).record(duration);

@@ -178,14 +178,13 @@ impl WebhookClient {
     }
 
     async fn send(&self, url: &Uri, body: Bytes, deadline: Instant) -> Result<Bytes, WebhookError> {
-        let started = Instant::now();
-        let result = match timeout_at(deadline, self.exchange(url, body)).await {
-            Ok(result) => result,
-            Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
+        let exchange = async {
+            match timeout_at(deadline, self.exchange(url, body)).await {
+                Ok(result) => result,
+                Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
+            }
         };
-
-        self.metrics.record(&result, started.elapsed());
-        result
+        pintle_calls::measure(exchange, |result, duration| self.metrics.record(result, duration)).await
     }
 
     /// Posts an encoded document to a webhook whose response has no meaning besides its status code.

@@ -45,15 +45,6 @@ pub enum DryRun {
     Invalid,
 }
 
-/// Component of the control plane that sent a request, by its User-Agent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "they are the names of the components")]
-pub enum SystemClient {
-    KubeApiserver,
-    KubeControllerManager,
-    KubeScheduler,
-}
-
 /// Labels of an endpoint, besides the resource.
 #[derive(Clone, Copy, Debug)]
 pub struct EndpointLabels {
@@ -127,33 +118,12 @@ impl DryRun {
     }
 }
 
-impl SystemClient {
-    /// Component with this User-Agent, such as `kube-scheduler/v1.36.0 (linux/amd64)`.
-    pub fn of_user_agent(text: &[u8]) -> Option<SystemClient> {
-        let all =
-            [SystemClient::KubeApiserver, SystemClient::KubeControllerManager, SystemClient::KubeScheduler];
-
-        all.into_iter().find(|client| {
-            let after_name = text.strip_prefix(client.name().as_bytes());
-            after_name.is_some_and(|rest| rest.starts_with(b"/"))
-        })
-    }
-
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            SystemClient::KubeApiserver => "kube-apiserver",
-            SystemClient::KubeControllerManager => "kube-controller-manager",
-            SystemClient::KubeScheduler => "kube-scheduler",
-        }
-    }
-}
-
 /// Arrival of a request, and the metrics that count it. The request's stages and its response share this.
 #[derive(Debug)]
 pub struct MeasuredRequest {
     /// When it arrived.
     pub arrived: Instant,
-    /// Set by routing. Requests that are rejected before, or that no endpoint serves, are not counted.
+    /// Set by routing, or when the request is given up before that. A request without one is not counted.
     pub endpoint: OnceLock<Arc<EndpointMetrics>>,
     /// Name of the user who sent it. Set by authentication.
     pub user: OnceLock<String>,
@@ -191,9 +161,5 @@ mod tests {
         assert_eq!(DryRun::of(["All", "x"].into_iter()), DryRun::Invalid);
 
         assert_eq!(VerbLabel::of_method(&http::Method::from_bytes(b"BREW").unwrap()), VerbLabel::Other);
-
-        for agent in ["kube-scheduler", "kube-schedulers/v1", "kubectl/v1.36.0", ""] {
-            assert_eq!(SystemClient::of_user_agent(agent.as_bytes()), None, "{agent}");
-        }
     }
 }

@@ -3,9 +3,11 @@
 //!
 //! Upstream: metrics.MonitorRequest
 
+mod filters;
 mod labels;
 
-pub use labels::{DryRun, EndpointLabels, MeasuredRequest, Scope, SystemClient, VerbLabel};
+pub use filters::Filter;
+pub use labels::{DryRun, EndpointLabels, MeasuredRequest, Scope, VerbLabel};
 
 use arc_swap::ArcSwap;
 use foldhash::HashMap;
@@ -51,9 +53,6 @@ struct ResourceNames<'a> {
     subresource: &'a str,
 }
 
-/// Response code, and the client if it is part of the control plane.
-type TotalKey = (u16, Option<SystemClient>);
-
 /// Handles of the metrics of one endpoint.
 #[derive(Debug)]
 pub struct EndpointMetrics {
@@ -71,7 +70,7 @@ pub struct EndpointMetrics {
     sli_duration: Option<Histogram>,
     response_sizes: Option<Histogram>,
     /// By response code. There are few, and most requests have the first one.
-    totals: ArcSwap<Vec<(TotalKey, Counter)>>,
+    totals: ArcSwap<Vec<(u16, Counter)>>,
     watch_events: OnceLock<(Counter, Histogram)>,
 }
 
@@ -173,12 +172,13 @@ impl EndpointMetrics {
 
         let with_dry_run = with(&labels, [Label::from_static_parts("dry_run", dry_run.text())]);
         let duration = histogram!("apiserver_request_duration_seconds", with_dry_run);
-        let sli_duration = match dry_run {
-            DryRun::No => Some(histogram!("apiserver_request_sli_duration_seconds", labels.clone())),
-            DryRun::All | DryRun::Invalid => None,
-        };
+        let has_sli = dry_run == DryRun::No && verb != VerbLabel::Watch;
+        let sli_duration =
+            has_sli.then(|| histogram!("apiserver_request_sli_duration_seconds", labels.clone()));
         let response_sizes = match verb {
-            VerbLabel::Get | VerbLabel::List => Some(histogram!("apiserver_response_sizes", labels.clone())),
+            VerbLabel::Get | VerbLabel::List | VerbLabel::Watch => {
+                Some(histogram!("apiserver_response_sizes", labels.clone()))
+            }
             _ => None,
         };
 
@@ -199,17 +199,10 @@ impl EndpointMetrics {
     }
 
     /// Records a request whose response has been sent, or given up by the client. `waited` is the part of its
-    /// duration in webhooks and queues, which does not count for service levels.
+    /// duration that does not count for service levels.
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
-    pub fn finished(
-        &self,
-        code: u16,
-        client: Option<SystemClient>,
-        duration: Duration,
-        waited: Duration,
-        response_bytes: u64,
-    ) {
-        self.add_responses(code, client, 1);
+    pub fn finished(&self, code: u16, duration: Duration, waited: Duration, response_bytes: u64) {
+        self.add_responses(code, 1);
         self.duration.record(duration);
 
         if let Some(sli_duration) = &self.sli_duration {
@@ -221,29 +214,22 @@ impl EndpointMetrics {
     }
 
     /// Adds to the number of responses with this code. Adding 0 exports its series.
-    pub fn add_responses(&self, code: u16, client: Option<SystemClient>, count: u64) {
-        let key = (code, client);
-        if let Some((_, total)) = self.totals.load().iter().find(|(known, _)| *known == key) {
+    pub fn add_responses(&self, code: u16, count: u64) {
+        if let Some((_, total)) = self.totals.load().iter().find(|(known, _)| *known == code) {
             total.increment(count);
             return;
         }
 
         let own = [Label::from_static_parts("dry_run", self.dry_run), Label::new("code", code.to_string())];
-        let mut labels = with(&self.labels, own);
-        // A label without a value is the same as none.
-        if let Some(client) = client {
-            labels.push(Label::from_static_parts("system_client", client.name()));
-        }
-
-        let total = counter!("apiserver_request_total", labels);
+        let total = counter!("apiserver_request_total", with(&self.labels, own));
         total.increment(count);
 
-        // If another request adds the same key meanwhile, both handles are of one series.
-        let added = [(key, total)];
+        // If another request adds the same code meanwhile, both handles are of one series.
+        let added = [(code, total)];
         self.totals.rcu(|totals| Arc::new([totals.as_slice(), added.as_slice()].concat()));
     }
 
-    /// Records that the server gave up a request.
+    /// Records that the server or the client gave up a request.
     pub fn terminated(&self, code: u16) {
         let code = Label::new("code", code.to_string());
         counter!("apiserver_request_terminations_total", with(&self.labels, [code])).increment(1);
@@ -331,14 +317,10 @@ mod tests {
                 EndpointLabels { verb: VerbLabel::List, scope: Scope::Namespace, dry_run: DryRun::No };
             for code in [200, 200, 500] {
                 let pods = metrics.resource(&pods(), 0, None, labels);
-                pods.finished(code, None, Duration::from_millis(7), Duration::ZERO, 100);
+                pods.finished(code, Duration::from_millis(7), Duration::ZERO, 100);
             }
 
-            let scheduler = SystemClient::of_user_agent(b"kube-scheduler/v1.36.0 (linux/amd64)");
-            let endpoint = metrics.resource(&pods(), 0, None, labels);
-            endpoint.finished(200, scheduler, Duration::ZERO, Duration::ZERO, 0);
-
-            metrics.path("/livez", VerbLabel::Get).finished(200, None, Duration::ZERO, Duration::ZERO, 2);
+            metrics.path("/livez", VerbLabel::Get).finished(200, Duration::ZERO, Duration::ZERO, 2);
         });
 
         let text = exporter.render(|name| name == "apiserver_request_total");
@@ -347,7 +329,6 @@ mod tests {
             r#"component="apiserver",dry_run="",group="",resource="pods",scope="namespace",subresource="""#;
         let wanted = [
             r#"apiserver_request_total{code="200",component="",dry_run="",group="",resource="",scope="",subresource="/livez",verb="GET",version=""} 1"#.to_owned(),
-            format!(r#"apiserver_request_total{{code="200",{pods},system_client="kube-scheduler",verb="LIST",version="v1"}} 1"#),
             format!(r#"apiserver_request_total{{code="200",{pods},verb="LIST",version="v1"}} 2"#),
             format!(r#"apiserver_request_total{{code="500",{pods},verb="LIST",version="v1"}} 1"#),
         ];
@@ -367,7 +348,7 @@ mod tests {
         metrics::with_local_recorder(&exporter, || {
             let labels = EndpointLabels { verb: VerbLabel::Post, scope: Scope::Object, dry_run: DryRun::All };
             let pods = RequestMetrics::default().resource(&pods(), 0, None, labels);
-            pods.finished(201, None, Duration::ZERO, Duration::ZERO, 0);
+            pods.finished(201, Duration::ZERO, Duration::ZERO, 0);
         });
 
         assert!(
@@ -381,8 +362,8 @@ mod tests {
         let exporter = Exporter::new([]);
         metrics::with_local_recorder(&exporter, || {
             let endpoint = RequestMetrics::default().path("/livez", VerbLabel::Get);
-            endpoint.finished(200, None, Duration::from_secs(5), Duration::from_secs(3), 0);
-            endpoint.finished(200, None, Duration::from_secs(1), Duration::from_secs(2), 0);
+            endpoint.finished(200, Duration::from_secs(5), Duration::from_secs(3), 0);
+            endpoint.finished(200, Duration::from_secs(1), Duration::from_secs(2), 0);
         });
 
         let sum = |metric: &str| {

@@ -19,7 +19,7 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::{Code, Status};
+use tonic::Code;
 use zeroize::Zeroizing;
 
 /// Interval of attempts to reach a plugin that does not listen, such as one that restarts.
@@ -91,7 +91,6 @@ impl Client {
         Q: Message + Clone + 'static,
         R: Message + Default + 'static,
     {
-        let begun = Instant::now();
         let mut last_failure = String::new();
         let attempts = async {
             loop {
@@ -105,22 +104,25 @@ impl Client {
                 sleep(RECONNECT_INTERVAL).await;
             }
         };
-        let responded = timeout(self.timeout, attempts).await;
+        let responded = pintle_calls::measure(timeout(self.timeout, attempts), |responded, duration| {
+            let code = match responded {
+                Some(Ok(Ok(_))) => Code::Ok,
+                Some(Ok(Err(status))) => status.code(),
+                Some(Err(_late)) => Code::DeadlineExceeded,
+                None => Code::Cancelled,
+            };
+            self.metrics.call(method, code, duration);
+        })
+        .await;
 
         let Ok(responded) = responded else {
             let message = format!("no response from {} within {:?}{last_failure}", self.socket, self.timeout);
             let error = KmsError::Call { code: Code::DeadlineExceeded, message };
             *self.timed_out.lock() = Some((Instant::now(), error.clone()));
-            self.metrics.call(method, Code::DeadlineExceeded, begun.elapsed());
             return Err(error);
         };
 
         *self.timed_out.lock() = None;
-        self.metrics.call(
-            method,
-            responded.as_ref().map_or_else(Status::code, |_| Code::Ok),
-            begun.elapsed(),
-        );
         responded
             .map_err(|status| KmsError::Call { code: status.code(), message: status.message().to_owned() })
     }

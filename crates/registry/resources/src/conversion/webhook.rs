@@ -1,6 +1,6 @@
 //! One call of a conversion webhook, with its errors and metrics.
 
-use super::review::{Failure, FailureType, Review};
+use super::review::{FailureType, Review};
 use crate::cluster_services::{ClientConfigError, ClusterServices};
 use bytes::Bytes;
 use metrics::{counter, histogram};
@@ -14,7 +14,6 @@ use pintle_transport::{KubeconfigUsers, WebhookClient};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Timeout of a call.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,25 +39,39 @@ pub(super) async fn call(
     let review = Review::new(&webhook.review_versions, &uid, &group_version, &to.schema, originals)?;
     let request = Bytes::from(to_json(&review.document()));
 
-    let started = Instant::now();
-    let response = match clients.get(&storage.prefix, &webhook.client_config) {
-        Ok(client) => client.read_response(request, TIMEOUT).await.map_err(|error| error.to_string()),
-        Err(error) => Err(error.to_string()),
-    };
-    let converted = match response {
-        Ok(response) => review.converted(&response),
-        Err(error) => Err(review.failure(FailureType::Call, &format!("failed: {error}"))),
+    let conversion = async {
+        let response = match clients.get(&storage.prefix, &webhook.client_config) {
+            Ok(client) => client.read_response(request, TIMEOUT).await.map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        match response {
+            Ok(response) => review.converted(&response),
+            Err(error) => Err(review.failure(FailureType::Call, &format!("failed: {error}"))),
+        }
     };
 
     let from = originals.first().and_then(Object::group_version_kind);
     let from = from.as_ref().map_or("", |kind| kind.version.as_str());
-    record_metrics(resource, from, to, converted.as_ref().err(), started.elapsed());
-    converted.map_err(|failure| Status::unclassified(failure.message))
+    let converted = pintle_calls::measure(conversion, |converted, took| {
+        let failure = match converted {
+            Some(Ok(_)) => None,
+            Some(Err(failure)) => Some(failure.ty),
+            None => Some(FailureType::Call),
+        };
+        record_metrics(resource, from, to, failure, took);
+    });
+    converted.await.map_err(|failure| Status::unclassified(failure.message))
 }
 
-fn record_metrics(resource: &Resource, from: &str, to: &Version, failure: Option<&Failure>, took: Duration) {
+fn record_metrics(
+    resource: &Resource,
+    from: &str,
+    to: &Version,
+    failure: Option<FailureType>,
+    took: Duration,
+) {
     let outcome = [
-        ("failure_type", failure.map_or("", |failure| failure.ty.label())),
+        ("failure_type", failure.map_or("", FailureType::label)),
         ("result", if failure.is_some() { "failure" } else { "success" }),
     ];
     counter!("apiserver_conversion_webhook_request_total", &outcome).increment(1);

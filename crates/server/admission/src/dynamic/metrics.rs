@@ -65,6 +65,14 @@ impl WebhookMetrics {
         }
     }
 
+    /// Records a call whose request was given up. That is no fault of the webhook, so it is neither in the
+    /// count of rejections nor in that of ignored failures.
+    ///
+    /// Upstream: validating.validatingDispatcher.Dispatch
+    pub(crate) fn cancelled(&self, operation: &'static str, is_ignored: bool, duration: Duration) {
+        self.called(operation, 503, !is_ignored, duration);
+    }
+
     /// Records that this server could not make a call, or not apply its patch.
     pub(crate) fn failed_internally(&self, operation: &'static str) {
         self.rejected(operation, "apiserver_internal_error", 0);

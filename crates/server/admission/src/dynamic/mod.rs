@@ -53,7 +53,6 @@ use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
 use source::Source;
 use std::sync::Arc;
-use tokio::time::Instant;
 
 /// API group of the configurations.
 const GROUP: &str = "admissionregistration.k8s.io";
@@ -216,11 +215,11 @@ impl DynamicAdmission {
         let has_gate = request.attributes.gates.is_enabled(Gate::MutatingAdmissionPolicy);
         if has_gate && !candidates.policies.is_empty() {
             let policies = policy::mutate(&candidates.policies, &mut context, rounds);
-            measure(&self.policy_durations, request, policies).await?;
+            self.policy_durations.measure(request.attributes.operation.position(), policies).await?;
         }
         if !candidates.webhooks.is_empty() {
             let webhooks = webhook::mutate(&candidates.webhooks, &mut context, rounds);
-            measure(&self.webhook_durations, request, webhooks).await?;
+            self.webhook_durations.measure(request.attributes.operation.position(), webhooks).await?;
         }
 
         if let Some(patched) = context.patched_object() {
@@ -244,11 +243,11 @@ impl DynamicAdmission {
 
         if !candidates.policies.is_empty() {
             let policies = policy::validate(&candidates.policies, &mut context);
-            measure(&self.policy_durations, request, policies).await?;
+            self.policy_durations.measure(request.attributes.operation.position(), policies).await?;
         }
         if !candidates.webhooks.is_empty() {
             let webhooks = webhook::validate(&candidates.webhooks, &mut context);
-            measure(&self.webhook_durations, request, webhooks).await?;
+            self.webhook_durations.measure(request.attributes.operation.position(), webhooks).await?;
         }
         Ok(())
     }
@@ -291,15 +290,4 @@ fn is_deletion_in_storage(request: &AdmissionRequest<'_>) -> bool {
     let attributes = &request.attributes;
     let is_dependent = request.endpoint.resource.is_custom() || attributes.resource.resource == "endpoints";
     attributes.is_loopback && matches!(attributes.operation, Operation::Delete { .. }) && is_dependent
-}
-
-async fn measure(
-    durations: &AdmissionDurations,
-    request: &AdmissionRequest<'_>,
-    work: impl Future<Output = Result<(), Status>>,
-) -> Result<(), Status> {
-    let started = Instant::now();
-    let outcome = work.await;
-    durations.record(request.attributes.operation.position(), outcome.is_err(), started.elapsed());
-    outcome
 }

@@ -7,6 +7,7 @@ mod cached_resources;
 mod connection_source;
 mod left_behind;
 mod list_metrics;
+mod measured_storage;
 mod restart;
 mod scrape;
 mod server_tls;
@@ -23,6 +24,7 @@ use connection_source::{BoundSource, ConnectionSource};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use list_metrics::ListMetrics;
+use measured_storage::MeasuredStorage;
 use pintle_admission::{Admission, AdmissionConfigError};
 use pintle_audit::{Audit, AuditError};
 use pintle_auth::{
@@ -162,7 +164,8 @@ async fn start_and_serve(
     replacements: &restart::Replacements,
 ) -> Result<SocketAddr, StartError> {
     let encryption = Encryption::start(&config).await?;
-    let storage = storage.map(|cluster| encryption.wrap(cluster));
+    let storage =
+        storage.map(|cluster| encryption.wrap(MeasuredStorage::wrap(cluster, &config.storage_prefix)));
 
     describe_metrics();
     if UngatedChange::WatchMetricsAreRevised.applies(config.feature_gates) {

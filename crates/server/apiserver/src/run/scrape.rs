@@ -59,7 +59,7 @@ fn create_series(server: &Server) {
     ];
     for (verb, scope) in all {
         let labels = EndpointLabels { verb, scope, dry_run: DryRun::No };
-        pods.metrics(&server.monitoring.requests, labels).add_responses(500, None, 0);
+        pods.metrics(&server.monitoring.requests, labels).add_responses(500, 0);
     }
 }
 

@@ -173,7 +173,7 @@ impl Existing<'_> {
             }
             // The clients that call a host have handles.
             name if name.starts_with("rest_client_") => false,
-            name if name.starts_with("apiserver_") => {
+            name if name.starts_with("apiserver_") || name.starts_with("etcd_request") => {
                 self.serves(label("group"), label("version"), label("resource"))
             }
             _ => true,

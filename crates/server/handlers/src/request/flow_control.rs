@@ -62,10 +62,11 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
 pub(super) async fn hold_heartbeat(server: &Server, received: &Received, user: &User) {
     let Some(end) = join_heartbeat_round(server, received, user) else { return };
     metrics::counter!("pintle_held_node_heartbeats_total").increment(1);
-    received.usage.held.get_or_init(|| ());
 
+    let started = Instant::now();
     // Boxed, because this future is a part of every request.
     Box::pin(sleep_until(end)).await;
+    received.usage.held.get_or_init(|| started.elapsed());
 }
 
 /// The time until which a request is held, if it renews the Lease of a node. Leases of leader elections are in other
@@ -195,7 +196,7 @@ fn complete_rejection(
     let is_plain = content_type.is_some_and(|ty| ty.as_bytes().starts_with(b"text/plain"));
     if is_plain {
         let metrics = measure::unrouted_endpoint_metrics(server, head);
-        metrics.add_responses(429, None, 1);
+        metrics.add_responses(429, 1);
         metrics.terminated(429);
     }
 }

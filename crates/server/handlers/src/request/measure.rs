@@ -5,6 +5,7 @@
 //! A request that has not reached its route, such as one that is rejected or times out, is measured too.
 
 use super::request_log::RequestLine;
+use super::termination::GIVEN_UP;
 use crate::server::{InFlightGuard, Server};
 use http::header::{self, USER_AGENT};
 use http::request::Parts;
@@ -12,34 +13,43 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use http_body::Body as _;
 use metrics::Gauge;
 use pintle_context::{
-    DryRun, EndpointLabels, EndpointMetrics, MeasuredRequest, Query, Received, RequestInfo, Scope,
-    SystemClient, VerbLabel, header_text,
+    DryRun, EndpointLabels, EndpointMetrics, MeasuredRequest, Query, Received, RequestInfo, Scope, VerbLabel,
+    header_text,
 };
+use pintle_flowcontrol::RequestUsage;
 use pintle_flowcontrol::accounts::{Key, Meter};
-use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_resources::ResourceEndpoint;
 use pintle_transport::{LongTarget, Response, UpgradedConnection};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Request without a response.
+/// One request. Dropping it records the request: with the body of its response, or earlier if the client has gone.
 #[derive(Debug)]
 pub(super) struct Measurement {
     request: Arc<MeasuredRequest>,
     usage: Arc<RequestUsage>,
-    client: Option<SystemClient>,
     /// `None` for long-running requests.
     in_flight: Option<InFlightGuard>,
     /// `None` unless requests are logged.
     log_line: Option<Box<RequestLine>>,
     accounting: Option<Accounting>,
+    /// `None` until the response begins.
+    response: Option<OpenResponse>,
+}
+
+/// Response that is being sent.
+#[derive(Debug)]
+struct OpenResponse {
+    code: u16,
+    /// False after an upgrade: the bytes that follow are no body.
+    has_body: bool,
+    long_running: Option<Gauge>,
 }
 
 impl Measurement {
     /// Starts with the arrival of the request.
     pub(super) fn begin(server: &Server, received: &Received) -> Measurement {
         let request = Arc::clone(&received.measured);
-        let agent = received.head.headers.get(header::USER_AGENT);
         let in_flight = if received.deadline.is_some() {
             Some(server.monitoring.in_flight.begin(received.info.is_read(), request.arrived))
         } else {
@@ -49,25 +59,18 @@ impl Measurement {
         Measurement {
             request,
             usage: Arc::clone(&received.usage),
-            client: agent.and_then(|agent| SystemClient::of_user_agent(agent.as_bytes())),
             in_flight,
             log_line: RequestLine::begin(received),
             accounting: None,
-        }
-    }
-
-    /// Records that the request was given up at its deadline.
-    pub(super) fn timed_out(&self, server: &Server, head: &Parts) {
-        match self.request.endpoint.get() {
-            Some(endpoint) => endpoint.terminated(504),
-            None => unrouted_endpoint_metrics(server, head).terminated(504),
+            response: None,
         }
     }
 
     /// Keeps the accounting of the request until the end of the response, so that the body keeps only one
     /// value.
-    pub(super) fn with_accounting(self, accounting: Accounting) -> Measurement {
-        Measurement { accounting: Some(accounting), ..self }
+    pub(super) fn with_accounting(mut self, accounting: Accounting) -> Measurement {
+        self.accounting = Some(accounting);
+        self
     }
 
     /// Measures the response until its end.
@@ -90,37 +93,31 @@ impl Measurement {
         }
 
         let upgraded = response.extensions_mut().remove::<UpgradedConnection>();
-        let open = OpenResponse { measurement: self, code, has_body: upgraded.is_none(), long_running };
+        self.response = Some(OpenResponse { code, has_body: upgraded.is_none(), long_running });
         if let Some(connection) = upgraded {
-            connection.keep(Box::new(open));
+            connection.keep(Box::new(self));
             return response;
         }
-        response.map(|body| body.counted_in(&open.measurement.usage).keeping(open))
+        response.map(|body| body.counted_in(&self.usage).keeping(self))
     }
 }
 
-/// Response that is being sent. Dropping it records the request.
-struct OpenResponse {
-    measurement: Measurement,
-    code: u16,
-    /// False after an upgrade: the bytes that follow are no body.
-    has_body: bool,
-    long_running: Option<Gauge>,
-}
-
-impl Drop for OpenResponse {
+impl Drop for Measurement {
     fn drop(&mut self) {
-        let Measurement { request, usage, client, log_line, .. } = &mut self.measurement;
-        let sent = if self.has_body { usage.sent.bytes() } else { 0 };
-        if let Some(endpoint) = request.endpoint.get() {
-            let waited = usage.waited(Wait::Webhook) + usage.waited(Wait::Queue);
-            endpoint.finished(self.code, *client, request.arrived.elapsed(), waited, sent);
+        let (code, sent) = match &self.response {
+            Some(response) => (response.code, if response.has_body { self.usage.sent.bytes() } else { 0 }),
+            None => (GIVEN_UP, 0),
+        };
+        if let Some(endpoint) = self.request.endpoint.get() {
+            let outside_of_sli = self.usage.time_outside_of_sli();
+            endpoint.finished(code, self.request.arrived.elapsed(), outside_of_sli, sent);
         }
 
-        if let Some(gauge) = &self.long_running {
+        let Some(response) = &self.response else { return };
+        if let Some(gauge) = &response.long_running {
             gauge.decrement(1);
         }
-        if let Some(line) = log_line {
+        if let Some(line) = &mut self.log_line {
             line.sent = Some(sent);
         }
     }
@@ -139,7 +136,8 @@ pub(super) fn unrouted_endpoint_metrics(server: &Server, head: &Parts) -> Arc<En
         .unwrap_or_else(|| server.monitoring.requests.path("", VerbLabel::of_method(&head.method)))
 }
 
-fn resource_metrics(server: &Server, head: &Parts) -> Option<Arc<EndpointMetrics>> {
+/// `None` unless the request is for a resource that is served here.
+pub(super) fn resource_metrics(server: &Server, head: &Parts) -> Option<Arc<EndpointMetrics>> {
     let info = request_info(head)?;
     let served = server.served();
     let (resource, version) = served.resource(&info.group, &info.version, &info.resource)?;

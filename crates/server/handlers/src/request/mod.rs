@@ -25,6 +25,7 @@ mod request_log;
 pub(crate) mod respond;
 mod retry_after;
 pub(crate) mod route;
+mod termination;
 mod traced;
 pub(crate) mod write;
 
@@ -37,7 +38,8 @@ use login::{PendingLogin, authenticate};
 use open_request::OpenRequest;
 use pintle_audit::NotStored;
 use pintle_auth::{Acting, Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
-use pintle_context::{Received, Warnings, handler_span};
+use pintle_config::Gate;
+use pintle_context::{Filter, Received, Warnings, handler_span};
 use pintle_flowcontrol::memory::RequestMemory;
 use pintle_flowcontrol::priority::Permit;
 use pintle_meta::Status;
@@ -46,6 +48,7 @@ use pintle_transport::{ClientConnection, Handler, Incoming, Response, response};
 use receive::Rejected;
 use std::pin::pin;
 use std::sync::Arc;
+use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
 /// Handles the requests of client connections.
@@ -126,6 +129,7 @@ async fn respond_to(
     // The audit record is outside of the guarded work, so that it has an event for each outcome of that.
     let outcome = match identified {
         Outcome::Completed(Ok(identified)) => {
+            let identified_at = Filter::Authentication.passed(received.measured.arrived);
             let mut authenticated = identified.with_request(received);
             open.authenticated(&authenticated.user);
             open.record = server.access.audit.open(&mut authenticated.received, Some(&authenticated.user));
@@ -139,6 +143,7 @@ async fn respond_to(
                 // The guard polls its work before its timer, and one poll can submit a write.
                 Outcome::TimedOut
             } else {
+                Filter::Audit.passed(identified_at + open.usage.held.get().copied().unwrap_or_default());
                 let work = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&open.warnings)));
                 let work = pin!(open.usage.scope(work));
                 let work = pin!(cpu.run(work));
@@ -146,6 +151,7 @@ async fn respond_to(
             }
         }
         Outcome::Completed(Err(status)) => {
+            Filter::Authentication.passed(received.measured.arrived);
             let response =
                 Box::pin(reject(&server, Unauthenticated { received, status }, &open.warnings)).await;
             return open.unauthenticated(&server, response);
@@ -160,7 +166,7 @@ async fn respond_to(
         }
     };
 
-    let response = open.response_for(&server, outcome).await;
+    let response = open.response_for(outcome).await;
     let response = open.record_response(&server, response).await;
     open.finish(&server, response)
 }
@@ -212,6 +218,7 @@ async fn process(
 ) -> Result<Response, Status> {
     traced::authenticated(&server, &authenticated).await;
 
+    let started = Instant::now();
     let acting = {
         let stages = Arc::clone(&authenticated.received.stages);
         let work = pin!(impersonate(
@@ -222,12 +229,18 @@ async fn process(
         ));
         stages.run("impersonation", work).await?
     };
+    let is_constrained = server.config.feature_gates.is_enabled(Gate::ConstrainedImpersonation);
+    let filter = if is_constrained { Filter::ConstrainedImpersonation } else { Filter::Impersonation };
+    let started = filter.passed(started);
 
     // Before authorization, which may be expensive or call a webhook. The permit lasts until the response
     // begins.
     let Ok(permit) = flow_control::admit(&server, &acting.received, &acting.user).await else {
         return Ok(flow_control::too_many_requests());
     };
+    if server.flows.priority.has_levels() {
+        Filter::PriorityAndFairness.passed(started);
+    }
 
     let threads = &server.flows.threads;
     let usage = Arc::clone(&acting.received.usage);
@@ -260,6 +273,7 @@ async fn handle(
     let head = Arc::clone(&acting.received.head);
     let stages = Arc::clone(&acting.received.stages);
 
+    let started = Instant::now();
     // Before routing, so that a forbidden request does not reveal what exists.
     let authorized = {
         let work = pin!(authorize(&server.access.authorization, acting));
@@ -268,6 +282,7 @@ async fn handle(
 
     match authorized {
         Ok(authorized) => {
+            Filter::Authorization.passed(started);
             let span = handler_span(&authorized.received);
             pin!(route::route(server, authorized, warnings)).instrument(span).await
         }

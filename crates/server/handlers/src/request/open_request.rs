@@ -3,6 +3,7 @@
 
 use super::guard::Outcome;
 use super::measure::{Accounting, Measurement};
+use super::termination::Termination;
 use super::traced::TracedRequest;
 use super::{flow_control, receive, respond};
 use crate::server::Server;
@@ -29,6 +30,8 @@ pub(super) struct OpenRequest {
     pub(super) record: Option<Box<AuditRecord>>,
     traced: TracedRequest,
     pub(super) trace: RequestTrace,
+    /// Before the measurement, so that it is dropped first: it may tell the measurement its endpoint.
+    termination: Termination,
     measurement: Measurement,
     accounting: Accounting,
 }
@@ -42,6 +45,7 @@ impl OpenRequest {
             usage: Arc::clone(&received.usage),
             record: None,
             accounting: Accounting::begin(server, received),
+            termination: Termination::begin(server, received),
             measurement: Measurement::begin(server, received),
             trace: RequestTrace::start(received),
             traced: TracedRequest::begin(server, received, &warnings),
@@ -57,27 +61,24 @@ impl OpenRequest {
     /// Ends a request whose authentication has failed. As in kube-apiserver, the metrics of requests leave it
     /// out.
     pub(super) fn unauthenticated(mut self, server: &Server, response: Response) -> Response {
+        self.termination.responded();
         self.end_traces(server, &response);
         self.accounting.responded(response)
     }
 
     /// Response for an outcome of the stages.
-    pub(super) async fn response_for(
-        &mut self,
-        server: &Server,
-        outcome: Outcome<Result<Response, Status>>,
-    ) -> Response {
+    pub(super) async fn response_for(&mut self, outcome: Outcome<Result<Response, Status>>) -> Response {
         match outcome {
             // Before the audit record gets the status: a large response may still be rejected.
             Outcome::Completed(Ok(response)) => receive::reserve_for_response(&self.head, response)
                 .unwrap_or_else(|status| respond::status(&self.head, status)),
             // A stage has noticed the deadline before the timer has.
             Outcome::Completed(Err(status)) if matches!(status.code, 500 | 504) && self.is_late() => {
-                self.timed_out(server)
+                self.timed_out()
             }
             Outcome::Completed(Err(status)) => respond::status(&self.head, status),
             Outcome::Panicked(message) => self.panicked(&message).await,
-            Outcome::TimedOut => self.timed_out(server),
+            Outcome::TimedOut => self.timed_out(),
         }
     }
 
@@ -95,7 +96,8 @@ impl OpenRequest {
     }
 
     /// Completes a response. It is measured until its body has been sent.
-    pub(super) fn finish(self, server: &Server, mut response: Response) -> Response {
+    pub(super) fn finish(mut self, server: &Server, mut response: Response) -> Response {
+        self.termination.responded();
         if server.config.feature_gates.is_enabled(Gate::APIResponseCompression) {
             response = respond::compressed(&self.head.headers, response);
         }
@@ -115,8 +117,8 @@ impl OpenRequest {
         self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
-    fn timed_out(&self, server: &Server) -> Response {
-        self.measurement.timed_out(server, &self.head);
+    fn timed_out(&mut self) -> Response {
+        self.termination.timed_out();
         respond::timed_out()
     }
 

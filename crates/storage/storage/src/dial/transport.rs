@@ -12,8 +12,6 @@ use tonic::body::Body;
 use tonic::codegen::Service;
 use tracing::Instrument;
 
-use crate::trace;
-
 /// HTTP/2 connection. Clones share it.
 #[derive(Clone)]
 pub struct Transport {
@@ -69,17 +67,8 @@ impl Service<Request<Body>> for Transport {
     }
 
     fn call(&mut self, mut request: Request<Body>) -> ResponseFuture {
-        let (service, method) = trace::grpc_method(request.uri().path());
-        let span = tracing::info_span!(
-            target: trace::STAGE,
-            "grpc client",
-            otel.name = format!("{service}/{method}"),
-            otel.kind = "client",
-            rpc.system = "grpc",
-            rpc.service = service,
-            rpc.method = method,
-        );
-        trace::inject(&span, request.headers_mut());
+        let uri = request.uri().clone();
+        let span = pintle_calls::grpc_span(uri.path(), request.headers_mut());
         if let Some(token) = &self.token {
             request.headers_mut().insert("token", token.clone());
         }

@@ -1,7 +1,8 @@
-//! Metrics of requests to other servers: extension API servers, peers, webhooks and proxies.
+//! Metrics of requests to other servers: storage, extension API servers, peers, webhooks and proxies.
 
 use super::MetricType::{Counter, Gauge, Histogram};
 use super::Stability::Alpha;
+use super::requests::REQUEST_SECONDS;
 use super::{Descriptor, new};
 
 const REST_CLIENT_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
@@ -91,6 +92,20 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "Requests that were proxied to another API server, by response code.",
     )
     .with_labels(&["code", "group", "resource", "version"]),
+    new(
+        "etcd_request_duration_seconds",
+        Histogram(REQUEST_SECONDS),
+        Alpha,
+        "Duration of requests to storage.",
+    )
+    .with_labels(&["group", "operation", "resource"]),
+    new("etcd_request_errors_total", Counter, Alpha, "Requests to storage that failed or were cancelled.")
+        .with_labels(&["group", "operation", "resource"]),
+    new("etcd_requests_total", Counter, Alpha, "Requests to storage.").with_labels(&[
+        "group",
+        "operation",
+        "resource",
+    ]),
     new(
         "rest_client_request_duration_seconds",
         Histogram(REST_CLIENT_SECONDS),

@@ -4,10 +4,12 @@ use super::MetricType::{Counter, CounterFromStart, Gauge, Histogram};
 use super::Stability::{Alpha, Beta, Stable};
 use super::{Descriptor, new, ours};
 
-const REQUEST_SECONDS: &[f64] = &[
+pub(super) const REQUEST_SECONDS: &[f64] = &[
     0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0,
     20.0, 30.0, 45.0, 60.0,
 ];
+const FILTER_SECONDS: &[f64] =
+    &[0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 5.0, 10.0, 15.0, 30.0];
 const SLI_SECONDS: &[f64] = &[
     0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0,
     45.0, 60.0,
@@ -57,17 +59,25 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "version",
     ]),
     new(
+        "apiserver_request_filter_duration_seconds",
+        Histogram(FILTER_SECONDS),
+        Alpha,
+        "Time that requests took to pass a stage before their handler, such as authentication.",
+    )
+    .with_labels(&["filter"]),
+    new(
         "apiserver_request_sli_duration_seconds",
         Histogram(SLI_SECONDS),
         Alpha,
-        "Duration of requests that are no dry runs, without the time in webhooks and queues.",
+        "Duration of requests that are no dry runs or watches, without the time in admission webhooks and in \
+         the queues of flow control.",
     )
     .with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
     new(
         "apiserver_request_terminations_total",
         Counter,
         Alpha,
-        "Requests that the server gave up, such as those that reached their timeout.",
+        "Requests that reached their timeout, that their client gave up, or that flow control rejected.",
     )
     .with_labels(&["code", "component", "group", "resource", "scope", "subresource", "verb", "version"]),
     new("apiserver_request_total", Counter, Stable, "Requests by verb, resource and response code.")
@@ -79,7 +89,6 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
             "resource",
             "scope",
             "subresource",
-            "system_client",
             "verb",
             "version",
         ]),
@@ -94,7 +103,7 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "apiserver_response_sizes",
         Histogram(RESPONSE_BYTES),
         Stable,
-        "Size of the responses to GET and LIST, in bytes.",
+        "Size of the responses to GET, LIST and WATCH, in bytes.",
     )
     .with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
     new(

@@ -3,6 +3,7 @@
 use super::Webhook;
 use super::breaker::{Breaker, Outage, Probed};
 use super::review::{self, Patch, Response};
+use crate::AdmissionRequest;
 use crate::configuration_file::{PathProblem, PluginSettings, SettingsError};
 use crate::dynamic::context::{AdmissionContext, VersionedAttributes};
 use bytes::Bytes;
@@ -73,28 +74,24 @@ impl Webhook {
     ) -> Result<Option<Patch>, Status> {
         let request = context.request;
         let name = &self.name;
-        let started = Instant::now();
         let operation = request.attributes.operation.name();
         if request.attributes.is_dry_run && !self.supports_dry_run {
             self.metrics.failed_internally(operation);
             return Err(Status::bad_request(format!("admission webhook {name:?} does not support dry run")));
         }
 
-        let failure = match self.send_review(context, versioned).await {
-            Ok(response) => {
-                let denial_code = response.denial.as_ref().map(|denial| denial.code);
-                self.metrics.responded(operation, denial_code, started.elapsed());
-                return response.conclude(name, request);
-            }
+        let sent = pintle_calls::measure(self.send_review(context, versioned), |outcome, duration| {
+            self.record(request, outcome, duration);
+        });
+        let failure = match sent.await {
+            Ok(response) => return response.conclude(name, request),
             Err(failure) => failure,
         };
 
-        let is_ignored = self.ignores_failures && failure.cause != Cause::UnsupportedResponse;
-        self.metrics.failed(operation, failure.code, is_ignored, started.elapsed());
-        if request.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+        if is_late(request) {
             return Err(Status::timeout("request did not complete within requested timeout", 0));
         }
-        if !is_ignored {
+        if !self.ignores(&failure) {
             return Err(Status::internal(format!("failed calling webhook {name:?}: {}", failure.why)));
         }
 
@@ -109,6 +106,32 @@ impl Webhook {
             tracing::warn!(webhook = %name, error = failure.why, "admission webhook failed; its failure policy is Ignore");
         }
         Ok(None)
+    }
+
+    fn ignores(&self, failure: &Failure) -> bool {
+        self.ignores_failures && failure.cause != Cause::UnsupportedResponse
+    }
+
+    /// `outcome` is `None` if the call was dropped with its request.
+    fn record(
+        &self,
+        request: &AdmissionRequest<'_>,
+        outcome: Option<&Result<Response, Failure>>,
+        duration: Duration,
+    ) {
+        let operation = request.attributes.operation.name();
+        match outcome {
+            Some(Ok(response)) => {
+                let denial_code = response.denial.as_ref().map(|denial| denial.code);
+                self.metrics.responded(operation, denial_code, duration);
+            }
+            Some(Err(failure)) => {
+                self.metrics.failed(operation, failure.code, self.ignores(failure), duration)
+            }
+            // The call and its request have the same deadline, and either may notice it first.
+            None if is_late(request) => self.metrics.failed(operation, 503, self.ignores_failures, duration),
+            None => self.metrics.cancelled(operation, self.ignores_failures, duration),
+        }
     }
 
     async fn send_review(
@@ -131,6 +154,9 @@ impl Webhook {
         let uid = Sources.uuid();
         let usage = pintle_flowcontrol::RequestUsage::current();
         let _call = usage.as_ref().map(|usage| usage.slowest_webhook.call(&self.name));
+        let _waiting = usage.as_ref().map(|usage| {
+            if self.is_mutating { usage.mutating_webhooks.begin() } else { usage.validating_webhooks.begin() }
+        });
         let body = || review::request(version, &uid, context, versioned);
         let response = server.call(body, timeout).await?;
 
@@ -141,6 +167,10 @@ impl Webhook {
 
         Response::read(self, version, &uid, &response).map_err(|error| Failure::new(503, error.to_string()))
     }
+}
+
+fn is_late(request: &AdmissionRequest<'_>) -> bool {
+    request.deadline.is_some_and(|deadline| Instant::now() >= deadline)
 }
 
 const KINDS: [ConfigurationKind; 2] = [

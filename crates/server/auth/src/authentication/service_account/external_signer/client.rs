@@ -115,16 +115,16 @@ impl SignerClient {
         Q: Message + 'static,
         R: Message + Default + 'static,
     {
-        let started = Instant::now();
-        let response = self.0.call(method, request).await;
-
-        let code = match &response {
-            Ok(_) => code_name(Code::Ok),
-            Err(status) => code_name(status.code()),
-        };
-        histogram!("apiserver_externaljwt_request_duration_seconds", "code" => code, "method" => method)
-            .record(started.elapsed());
-        response
+        pintle_calls::measure(self.0.call::<Q, R>(method, request), |response, duration| {
+            let code = code_name(match response {
+                Some(Ok(_)) => Code::Ok,
+                Some(Err(status)) => status.code(),
+                None => Code::Cancelled,
+            });
+            histogram!("apiserver_externaljwt_request_duration_seconds", "code" => code, "method" => method)
+                .record(duration);
+        })
+        .await
     }
 }
 

@@ -369,6 +369,7 @@ fn open(ctx: &mut WriteContext, method: &Method, name: &str) -> Result<Option<Bo
         arrived: ctx.server.sources.since_epoch(),
         deadline: ctx.deadline,
         annotations: &ctx.annotations,
+        latency: None,
     };
     Ok(ctx.server.access.audit.open_request(&request, Some(&ctx.user)))
 }
