@@ -2,6 +2,7 @@
 //! `deploy/monitoring`.
 
 mod cluster;
+mod differential;
 mod expressions;
 mod mistakes;
 mod slow_call;
