@@ -2,8 +2,10 @@
 //! `deploy/monitoring`.
 
 mod cluster;
+mod differential;
 mod expressions;
 mod mistakes;
+mod slow_call;
 
 use crate::support::run;
 use cluster::{Cluster, copy_certificates};
