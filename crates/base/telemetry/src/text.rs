@@ -1,13 +1,15 @@
-//! Prometheus' text format, version 0.0.4. `metrics-exporter-prometheus` writes the lines; this module gives
-//! it the order and the numbers of Go's client.
+//! Prometheus' text format, version 0.0.4. `metrics-exporter-prometheus` writes the headers and escapes the labels.
+//! The order and the numbers are those of Go's client.
 
 use crate::storage::BucketHistogram;
 use metrics::{Key, Label};
 use metrics_exporter_prometheus::LabelSet;
-use metrics_exporter_prometheus::formatting::{write_help_line, write_metric_line, write_type_line};
+use metrics_exporter_prometheus::formatting::{write_help_line, write_type_line};
 use std::collections::HashMap;
-use std::fmt;
+use std::fmt::{self, Write};
 use std::sync::Arc;
+
+const INFALLIBLE: &str = "a string takes any text";
 
 /// Type and help text of a metric.
 #[derive(Clone, Debug)]
@@ -29,7 +31,7 @@ pub(crate) enum Value {
 /// Text of all series, sorted by name and labels.
 pub(crate) fn render(series: &[(Key, Value)], descriptions: &HashMap<String, Description>) -> String {
     let mut series: Vec<_> = series.iter().map(|(key, value)| (key.name(), labels(key), value)).collect();
-    series.sort_by_cached_key(|(name, labels, _)| (*name, labels.to_strings().collect::<Vec<_>>()));
+    series.sort_unstable_by(|a, b| (a.0, &a.1).cmp(&(b.0, &b.1)));
 
     let mut output = String::new();
     let mut previous = None;
@@ -40,20 +42,22 @@ pub(crate) fn render(series: &[(Key, Value)], descriptions: &HashMap<String, Des
         }
 
         match value {
-            Value::Counter(count) => write_sample(&mut output, name, &labels, GoFloat::from(*count)),
-            Value::Gauge(number) => write_sample(&mut output, name, &labels, GoFloat(*number)),
+            Value::Counter(count) => write_sample(&mut output, name, "", &labels, GoFloat::from(*count)),
+            Value::Gauge(number) => write_sample(&mut output, name, "", &labels, GoFloat(*number)),
             Value::Histogram(histogram) => write_histogram(&mut output, name, &labels, histogram),
         }
     }
     output
 }
 
-/// Labels of a series, sorted by name.
-fn labels(key: &Key) -> LabelSet {
+/// Labels of a series, sorted by name, as the text between the braces. The library would format them again for each
+/// bucket.
+fn labels(key: &Key) -> String {
     let escaped = |label: &Label| Label::new(label.key().to_owned(), double_backslashes(label.value()));
     let mut labels: Vec<Label> = key.labels().map(escaped).collect();
     labels.sort_unstable();
-    LabelSet::from_key_and_global(&Key::from_parts("", labels), &Default::default())
+    let labels = LabelSet::from_key_and_global(&Key::from_parts("", labels), &Default::default());
+    labels.to_strings().collect::<Vec<_>>().join(",")
 }
 
 /// The library takes a backslash before a quote or another backslash for an escape, and would drop it.
@@ -77,24 +81,24 @@ fn write_header(output: &mut String, name: &str, description: Option<&Descriptio
     write_type_line(output, name, None, None, metric_type);
 }
 
-fn write_histogram(output: &mut String, name: &str, labels: &LabelSet, histogram: &BucketHistogram) {
-    // The library's own parameter for a suffix leaves it out if the name ends with that word.
-    let bucket_name = format!("{name}_bucket");
+fn write_histogram(output: &mut String, name: &str, labels: &str, histogram: &BucketHistogram) {
+    let comma = if labels.is_empty() { "" } else { "," };
     let bounds = histogram.bounds.iter().chain(&[f64::INFINITY]);
 
     let mut total = 0;
     for (bound, count) in bounds.zip(histogram.counts()) {
         total += count;
-        let le = Some(("le", GoFloat(*bound)));
-        write_metric_line(output, &bucket_name, None, labels, le, GoFloat::from(total), None);
+        let (bound, count) = (GoFloat(*bound), GoFloat::from(total));
+        writeln!(output, "{name}_bucket{{{labels}{comma}le=\"{bound}\"}} {count}").expect(INFALLIBLE);
     }
 
-    write_sample(output, &format!("{name}_sum"), labels, GoFloat(histogram.sum()));
-    write_sample(output, &format!("{name}_count"), labels, GoFloat::from(total));
+    write_sample(output, name, "_sum", labels, GoFloat(histogram.sum()));
+    write_sample(output, name, "_count", labels, GoFloat::from(total));
 }
 
-fn write_sample(output: &mut String, name: &str, labels: &LabelSet, value: GoFloat) {
-    write_metric_line(output, name, None, labels, None::<(_, GoFloat)>, value, None);
+fn write_sample(output: &mut String, name: &str, suffix: &str, labels: &str, value: GoFloat) {
+    let (open, close) = if labels.is_empty() { ("", "") } else { ("{", "}") };
+    writeln!(output, "{name}{suffix}{open}{labels}{close} {value}").expect(INFALLIBLE);
 }
 
 /// Numbers as Go prints them. Bucket bounds are label values, so `1e+06` and `1000000` would be different series.
