@@ -34,6 +34,8 @@ struct State<T> {
     /// Number of times that the value was replaced.
     generation: u64,
     read: Instant,
+    /// Start of the read that has not ended yet.
+    reading_since: Option<Instant>,
     /// Error of the last read, to log it only once.
     failure: Option<TlsError>,
 }
@@ -47,8 +49,15 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         let contents = read(&sources)?;
         let value = Arc::new(parse(&contents)?);
         let certificates = certificates_in(&sources, &contents);
-        let state =
-            State { contents, certificates, value, generation: 0, read: Instant::now(), failure: None };
+        let state = State {
+            contents,
+            certificates,
+            value,
+            generation: 0,
+            read: Instant::now(),
+            reading_since: None,
+            failure: None,
+        };
         let reloaded = Arc::new(Reloaded {
             sources,
             parse: Box::new(parse),
@@ -69,9 +78,11 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         self.state.lock().generation
     }
 
-    /// Whether the last read has failed or has not ended, so that the files may have another value.
+    /// Whether the last read has failed or hangs, so that the files may have another value. An ordinary read does not
+    /// count: there is one each second, and scrapes can keep step with them.
     pub(crate) fn is_stale(&self) -> bool {
-        self.state.lock().failure.is_some() || self.reading.available_permits() == 0
+        let state = self.state.lock();
+        state.failure.is_some() || state.reading_since.is_some_and(|since| since.elapsed() >= READ_TIMEOUT)
     }
 
     /// The current value. Reads the files if the last read was more than a second ago. Invalid files are ignored, as
@@ -89,6 +100,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         }
 
         let Ok(permit) = Arc::clone(&self.reading).try_acquire_owned() else { return self.last() };
+        self.state.lock().reading_since = Some(Instant::now());
         let this = Arc::clone(self);
         let reloading = tokio::task::spawn_blocking(move || {
             this.reload();
@@ -127,6 +139,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         });
 
         let mut state = self.state.lock();
+        state.reading_since = None;
         match loaded {
             Ok(None) => state.failure = None,
             Ok(Some((certificates, contents, value))) => {
@@ -170,4 +183,36 @@ fn read(sources: &[Pem]) -> Result<Vec<Vec<u8>>, TlsError> {
 
 fn certificates_in(sources: &[Pem], contents: &[Vec<u8>]) -> Vec<LoadedCertificate> {
     sources.iter().zip(contents).flat_map(|(source, text)| LoadedCertificate::all_in(source, text)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt;
+    use tokio::time::advance;
+
+    #[tokio::test(start_paused = true)]
+    async fn unfinished_read_is_stale_only_when_it_hangs() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let (release, released) = std::sync::mpsc::sync_channel(1);
+        let released = Mutex::new(released);
+        let parse = move |_: &[Vec<u8>]| {
+            released.lock().recv().unwrap();
+            Ok(())
+        };
+        release.send(()).unwrap();
+        let reloaded = Reloaded::load(vec![Pem::File(file.path().to_owned())], parse).unwrap();
+
+        std::fs::write(file.path(), "changed").unwrap();
+        advance(READ_EVERY).await;
+        assert!(reloaded.current().now_or_never().is_none());
+        assert!(!reloaded.is_stale());
+
+        advance(READ_TIMEOUT).await;
+        assert!(reloaded.is_stale());
+
+        release.send(()).unwrap();
+        drop(reloaded.reading.acquire().await);
+        assert!(!reloaded.is_stale());
+    }
 }
