@@ -1,12 +1,16 @@
 //! Metrics of members, with the names and labels that etcd's alerts and dashboards read, and `--enable-pprof`.
 
 use crate::support::{get, put, start_members};
+use flate2::read::GzDecoder;
 use pintle_storage::{KeyRange, Storage, WatchRequest};
 use pintle_testkit::eventually;
+use pintle_testkit::process::signal;
 use pintle_testkit::published_metrics::assert_labels_are_listed;
-use pintle_tests::member::{Plan, start_single};
+use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Connection, Directory, Protocol, request};
 use std::collections::BTreeMap;
+use std::io::read_to_string;
+use std::time::Duration;
 
 /// Values by series, which is a name with its labels.
 type Scrape = BTreeMap<String, f64>;
@@ -222,4 +226,88 @@ async fn counters_of_leases_and_keys_have_the_meanings_of_etcd() {
     }
     assert_eq!(scrape.get("pintle_storage_leases"), Some(&0.0));
     assert_eq!(scrape.get("etcd_debugging_mvcc_keys_total"), Some(&0.0));
+}
+
+#[tokio::test]
+async fn compactions_snapshots_and_log_writes_are_measured() {
+    let directory = Directory::new();
+    let plan = Plan::new(1, "measured");
+    let flags = ["--initial-cluster", &plan.initial_cluster(), "--snapshot-log-bytes", "65536"];
+    let _member = plan.start_with(0, &directory.path().join("first"), &flags);
+    plan.healthy().await;
+    let url = &plan.clients[0];
+
+    let compactions = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count";
+    let snapshots = "etcd_debugging_snap_save_total_duration_seconds_count";
+    let before = scrape(url).await;
+    assert_eq!(before.get(compactions), Some(&0.0));
+
+    // Random bytes, which the log can't compress.
+    let storage = plan.storage();
+    for _ in 0..4 {
+        storage.txn(put("key", Vec::from_iter((0..50_000).map(|_| rand::random::<u8>())))).await.unwrap();
+    }
+    plan.ctl(&format!("compact {}", storage.revision().await.unwrap().get())).await.assert_success();
+
+    let after = until(url, "compaction and snapshot", |scrape| {
+        scrape[compactions] == 1.0 && scrape[snapshots] > before[snapshots]
+    })
+    .await;
+    assert_eq!(after["etcd_debugging_mvcc_db_compaction_keys_total"], 3.0);
+    let pauses = "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count";
+    assert!(after[pauses] > before[pauses]);
+    assert!(
+        after["etcd_disk_wal_write_bytes_total"] - before["etcd_disk_wal_write_bytes_total"] >= 200_000.0
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn late_heartbeats_and_slow_reads_are_counted() {
+    let directory = Directory::new();
+    let plan = Plan::new(3, "slow");
+    let members = start_members(&plan, &directory).await;
+
+    // The pause is longer than two heartbeats. If it causes an election, the next leader is paused.
+    let late = "etcd_server_heartbeat_send_failures_total";
+    eventually!({
+        for (member, url) in members.iter().zip(&plan.clients) {
+            let before = scrape(url).await;
+            if before["etcd_server_is_leader"] == 1.0 {
+                signal(member.id(), "STOP");
+                tokio::time::sleep(Duration::from_millis(300)).await;
+                signal(member.id(), "CONT");
+                return scrape(url).await[late] >= before[late] + 2.0;
+            }
+        }
+        false
+    })
+    .await;
+
+    // Without a quorum, the read waits for its read index in vain.
+    let url = &plan.clients[0];
+    let before = scrape(url).await;
+    members[1..].iter().for_each(|member| signal(member.id(), "STOP"));
+    eventually!({
+        ctl(&["--endpoints", url, "--command-timeout=1s", "get", "key"]).await;
+        let after = scrape(url).await;
+        ["etcd_server_slow_apply_total", "etcd_server_slow_read_indexes_total"]
+            .iter()
+            .all(|name| after[*name] > before[*name])
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn page_is_compressed_on_request_and_has_the_types_of_etcd() {
+    let directory = Directory::new();
+    let (plan, _member) = start_single(&directory).await;
+
+    let mut connection = Connection::plain(&plan.clients[0], Protocol::H1).await.unwrap();
+    let reply = connection.get("/metrics", &[("accept-encoding", "zstd, gzip")]).await;
+    assert_eq!(reply.header("content-encoding"), "gzip");
+
+    let text = read_to_string(GzDecoder::new(&reply.body[..])).unwrap();
+    for name in ["server_proposals_applied", "server_proposals_committed", "disk_wal_write_bytes"] {
+        assert!(text.contains(&format!("# TYPE etcd_{name}_total gauge\n")), "{name}");
+    }
 }

@@ -5,9 +5,11 @@ use super::health;
 use crate::logging;
 use crate::telemetry;
 use axum::Router;
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, pending, try_join_all};
 use metrics::Label;
@@ -16,7 +18,7 @@ use pintle_raftstore::node::{self, Node};
 use pintle_raftstore::serve::bind_port;
 use pintle_socket::{Callers, Counted, OpenConnections, lookup_host};
 use pintle_telemetry::ScrapeHook;
-use std::io;
+use std::io::{self, Write};
 use std::net::SocketAddr;
 use tokio::net::{TcpListener, TcpStream};
 use tonic::service::Routes;
@@ -121,7 +123,7 @@ pub(super) fn address(url: &str) -> Result<&str, Failure> {
 /// Adds /metrics and the health checks to the gRPC services of a client URL. Every tenant can read these pages, so
 /// they leave out the metrics of tenants.
 pub(super) fn beside(services: Routes, node: Node) -> Routes {
-    let page = get(|| metrics(|name| !name.starts_with(TENANT_METRICS)));
+    let page = get(|headers| metrics(headers, |name| !name.starts_with(TENANT_METRICS)));
     health::add(services, health::router(node).route("/metrics", page))
 }
 
@@ -154,19 +156,38 @@ pub(crate) fn start_for_archiver(urls: Vec<String>) -> BoxFuture<'static, Failur
 
 async fn serve_only_metrics(url: &str, all: &[String]) -> Result<(), Failure> {
     let listener = bind(url, all).await?;
-    axum::serve(listener, Router::new().route("/metrics", get(|| metrics(|_| true)))).await.map_err(failed)
+    axum::serve(listener, Router::new().route("/metrics", get(|headers| metrics(headers, |_| true))))
+        .await
+        .map_err(failed)
 }
 
 fn routes(node: Node) -> Router {
-    Router::new().route("/metrics", get(|| metrics(|_| true))).merge(health::router(node))
+    Router::new().route("/metrics", get(|headers| metrics(headers, |_| true))).merge(health::router(node))
 }
 
-async fn metrics(is_selected: fn(&str) -> bool) -> Response {
+async fn metrics(headers: HeaderMap, is_selected: fn(&str) -> bool) -> Response {
     // Some gauges are measured on the disk.
-    let rendering = tokio::task::spawn_blocking(move || telemetry::exporter().render(is_selected));
-    let text = match rendering.await {
-        Ok(text) => text,
-        Err(error) => return (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
-    };
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
+    let rendering = tokio::task::spawn_blocking(move || page(&headers, is_selected));
+    match rendering.await.map_err(io::Error::other).flatten() {
+        Ok(page) => page,
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    }
+}
+
+/// Renders the selected metrics, compressed if the request accepts that. Blocks.
+fn page(request: &HeaderMap, is_selected: fn(&str) -> bool) -> io::Result<Response> {
+    let text = telemetry::exporter().render(is_selected);
+    let headers = [
+        (header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8"),
+        (header::VARY, "Accept-Encoding"),
+    ];
+
+    let accepted = request.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
+    if !accepted.is_some_and(|accepted| accepted.split(',').any(|coding| coding.trim() == "gzip")) {
+        return Ok((headers, text).into_response());
+    }
+
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(text.as_bytes())?;
+    Ok((headers, [(header::CONTENT_ENCODING, "gzip")], encoder.finish()?).into_response())
 }

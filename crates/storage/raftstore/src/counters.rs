@@ -1,12 +1,21 @@
 //! Counters of a store, for metrics.
 
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Duration from which a request is slow. Upstream: embed.DefaultWarningApplyDuration
+const SLOW_APPLY: Duration = Duration::from_millis(100);
 
 /// Monotonic counters.
 #[derive(Debug, Default)]
 pub struct Counters {
     /// Applied log entries.
     pub applied_entries: AtomicU64,
+    /// Log entries and reads that took longer than 100 ms.
+    pub slow_applies: AtomicU64,
+    /// Versions of keys that compactions have removed.
+    pub compacted_versions: AtomicU64,
     /// Deleted keys.
     pub deletions: AtomicU64,
     /// Written keys.
@@ -41,4 +50,27 @@ pub struct Counters {
     pub snapshots_damaged: AtomicU64,
     /// Damaged state databases that were set aside.
     pub disks_set_aside: AtomicU64,
+}
+
+impl Counters {
+    /// Times a log entry or a read until the result is dropped, so that it also counts if its client gives up.
+    pub(crate) fn time_apply(&self) -> ApplyTimer<'_> {
+        ApplyTimer { counters: self, started: Instant::now() }
+    }
+}
+
+/// Counts a slow log entry or read when it is dropped.
+///
+/// Upstream: txn.warnOfExpensiveGenericRequest
+pub(crate) struct ApplyTimer<'a> {
+    counters: &'a Counters,
+    started: Instant,
+}
+
+impl Drop for ApplyTimer<'_> {
+    fn drop(&mut self) {
+        if self.started.elapsed() > SLOW_APPLY {
+            self.counters.slow_applies.fetch_add(1, Ordering::Relaxed);
+        }
+    }
 }

@@ -79,6 +79,7 @@ impl FoundLog {
             rotation: Arc::clone(&rotation),
             witness: Arc::clone(&witness),
             sync_seconds: metrics::histogram!(LOG_SYNC),
+            written_bytes: metrics::gauge!("etcd_disk_wal_write_bytes_total"),
         };
 
         let index = Arc::clone(&reader.index);

@@ -8,7 +8,7 @@ use super::{Backlog, HardState, Options, Rotation};
 use crate::crash_point::CrashPoint;
 use crate::files::{File, Files, is_disk_full, remove_if_exists};
 use crate::histograms::timed;
-use metrics::Histogram;
+use metrics::{Gauge, Histogram};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -30,6 +30,8 @@ pub(super) struct Segments {
     pub(super) witness: Arc<WitnessFile>,
     /// Durations of syncs, which dominate write latency.
     pub(super) sync_seconds: Histogram,
+    /// Bytes of the records written since the start. It is a gauge in etcd.
+    pub(super) written_bytes: Gauge,
 }
 
 /// A segment that ends with a seal.
@@ -94,6 +96,8 @@ impl Segments {
         let offset = open.at;
         let written = RecordsEnd { offset: offset + length, last };
         open.file.write_at(&record.finish(open.number, offset), offset)?;
+        #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
+        self.written_bytes.increment(length as f64);
         // After the record, so that the end of the process can't leave a marker that announces an incomplete one.
         let marker = Marker { synced: RecordsEnd { offset, last: self.last }, written };
         marker.write(open.number, &*open.file, open.size)?;

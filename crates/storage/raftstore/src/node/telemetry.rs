@@ -3,7 +3,9 @@
 
 use super::tenants::{Limit, closed_key};
 use super::{Inner, Node, Part};
-use crate::histograms::{GRPC_CALL, LOG_SYNC, ROUND_TRIP, STATE_WRITE};
+use crate::histograms::{
+    COMPACTION, COMPACTION_PAUSE, GRPC_CALL, LOG_SYNC, ROUND_TRIP, SNAPSHOT_SAVE, STATE_WRITE,
+};
 use futures_util::future::join_all;
 use metrics::{Histogram, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 use std::collections::HashMap;
@@ -53,8 +55,8 @@ pub fn describe() {
     describe_gauge!("etcd_cluster_version", "Major and minor version of etcd's API, as a label.");
     describe_counter!("etcd_server_leader_changes_seen_total", "Number of leader changes.");
 
-    describe_counter!("etcd_server_proposals_committed_total", "Index of the last committed log entry.");
-    describe_counter!("etcd_server_proposals_applied_total", "Index of the last applied log entry.");
+    describe_gauge!("etcd_server_proposals_committed_total", "Index of the last committed log entry.");
+    describe_gauge!("etcd_server_proposals_applied_total", "Index of the last applied log entry.");
     describe_gauge!("etcd_server_proposals_pending", "Proposals in flight.");
     describe_counter!(
         "etcd_server_proposals_failed_total",
@@ -63,6 +65,24 @@ pub fn describe() {
 
     describe_histogram!(LOG_SYNC, "Duration of log syncs in seconds.");
     describe_histogram!(STATE_WRITE, "Duration of writes to the state database in seconds.");
+    describe_gauge!("etcd_disk_wal_write_bytes_total", "Bytes of records written to the log.");
+    describe_histogram!(SNAPSHOT_SAVE, "Time in seconds to write and verify a snapshot, which has all keys.");
+    describe_histogram!(COMPACTION, "Time in milliseconds to remove the revisions of a compaction.");
+    describe_histogram!(
+        COMPACTION_PAUSE,
+        "Time in milliseconds for which a step of a compaction blocks requests."
+    );
+    describe_counter!(
+        "etcd_debugging_mvcc_db_compaction_keys_total",
+        "Versions of keys that compactions have removed."
+    );
+
+    describe_counter!("etcd_server_slow_apply_total", "Log entries and reads that took longer than 100 ms.");
+    describe_counter!("etcd_server_slow_read_indexes_total", "Requests for a read index that timed out.");
+    describe_counter!(
+        "etcd_server_heartbeat_send_failures_total",
+        "Heartbeats that this leader began more than one interval late, for each other member."
+    );
 
     describe_gauge!("etcd_network_known_peers", "1 for each member of the cluster.");
     describe_gauge!("etcd_network_active_peers", "Whether another member responds.");
@@ -206,6 +226,7 @@ pub(super) struct NodeCounters {
     pub(super) renewed_leases: AtomicU64,
     pub(super) expired_leases: AtomicU64,
     pub(super) failed_read_indexes: AtomicU64,
+    pub(super) slow_read_indexes: AtomicU64,
 }
 
 /// Counts a proposal as in flight while it exists.
@@ -245,8 +266,8 @@ impl Node {
         gauge!("etcd_cluster_version", "cluster_version" => minor_version).set(1.0);
         counter!("etcd_server_leader_changes_seen_total").absolute(load(&counters.leaders));
 
-        counter!("etcd_server_proposals_committed_total").absolute(progress.committed);
-        counter!("etcd_server_proposals_applied_total").absolute(progress.applied);
+        gauge!("etcd_server_proposals_committed_total").set(progress.committed as f64);
+        gauge!("etcd_server_proposals_applied_total").set(progress.applied as f64);
         gauge!("etcd_server_proposals_pending").set(load(&counters.pending) as f64);
         counter!("etcd_server_proposals_failed_total").absolute(load(&counters.failed));
 
@@ -268,6 +289,16 @@ impl Node {
         counter!("etcd_mvcc_put_total").absolute(load(&store.counters().puts));
         counter!("etcd_mvcc_delete_total").absolute(load(&store.counters().deletions));
         counter!("etcd_server_read_indexes_failed_total").absolute(load(&counters.failed_read_indexes));
+        counter!("etcd_server_slow_read_indexes_total").absolute(load(&counters.slow_read_indexes));
+        counter!("etcd_server_slow_apply_total").absolute(load(&store.counters().slow_applies));
+        counter!("etcd_debugging_mvcc_db_compaction_keys_total")
+            .absolute(load(&store.counters().compacted_versions));
+
+        // A rate misses the first event unless the series exists before it.
+        counter!("etcd_server_heartbeat_send_failures_total").increment(0);
+        for name in [SNAPSHOT_SAVE, COMPACTION, COMPACTION_PAUSE] {
+            drop(histogram!(name));
+        }
 
         gauge!("pintle_storage_log_bytes").set(self.log_bytes() as f64);
         let disk = self.inner.disk_size();

@@ -92,6 +92,7 @@ fn apply_all(shared: &Shared, batch: EntryBatch) -> Result<BatchOutcome, ApplyEr
     shared.counters.applied_entries.fetch_add(batch.entries.len() as u64, Ordering::Relaxed);
 
     for (entry_id, entry) in batch.entries {
+        let _timer = shared.counters.time_apply();
         // Before the state is locked, so that a slow disk does not block readers.
         records.wait_for_capacity()?;
         let mut inner = shared.state.write();

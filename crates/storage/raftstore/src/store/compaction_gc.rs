@@ -7,11 +7,14 @@ use super::defragment::{self, DefragmentError};
 use super::shared::Shared;
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
+use crate::histograms::{COMPACTION, COMPACTION_PAUSE, milliseconds};
 use crate::key_index::SizedChange;
 use crate::records::Records;
 use bytes::Bytes;
+use metrics::histogram;
 use parking_lot::{Condvar, Mutex};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -127,10 +130,18 @@ impl CompactionGc {
 impl GcQueue {
     fn run_thread(&self, shared: &Shared) {
         let mut released = Instant::now();
+        let mut measured = 0;
         while let Some(work) = self.next(shared, released) {
             match work {
                 Work::Remove { round } => {
+                    let started = Instant::now();
+                    let compacted = shared.state.read().state.compacted;
                     if self.remove_compacted(shared) {
+                        // A round without a new compaction only looks for a chance to defragment.
+                        if compacted != measured {
+                            measured = compacted;
+                            histogram!(COMPACTION).record(milliseconds(started.elapsed()));
+                        }
                         self.finish(round);
                     }
                 }
@@ -286,6 +297,7 @@ impl Removal {
     /// end.
     fn remove_from_index(&mut self, shared: &Shared, from: &[u8]) -> Result<Option<Bytes>, Pinned> {
         let Some(permission) = shared.pins.try_remove() else { return Err(Pinned) };
+        let started = Instant::now();
         let mut inner = shared.state.write();
         if shared.is_stopped() {
             return Err(Pinned);
@@ -297,6 +309,7 @@ impl Removal {
         let records = Arc::clone(&inner.records);
         drop(inner);
         drop(permission);
+        record_step(shared, started, removed.len());
 
         // A new state database has none of the records that were removed from the index before it was filled.
         if !Arc::ptr_eq(&self.records, &records) {
@@ -320,6 +333,12 @@ impl Removal {
         self.records.clear(self.removed.split_off(kept));
         CrashPoint::CompactionRemoving.reach();
     }
+}
+
+/// Records a step that has locked the state since `started`, and has removed this many versions from the index.
+pub(super) fn record_step(shared: &Shared, started: Instant, removed: usize) {
+    histogram!(COMPACTION_PAUSE).record(milliseconds(started.elapsed()));
+    shared.counters.compacted_versions.fetch_add(removed as u64, Ordering::Relaxed);
 }
 
 /// Does one step without waiting for the disk.

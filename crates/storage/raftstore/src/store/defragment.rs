@@ -7,6 +7,7 @@
 //! ```
 
 use super::Store;
+use super::compaction_gc::record_step;
 use super::disk_space::copy_size;
 use super::read::for_each_visible;
 use super::shared::Shared;
@@ -19,6 +20,7 @@ use parking_lot::MutexGuard;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Smaller databases are not defragmented automatically, unless space is short.
 const SIZE_MIN: u64 = 64 << 20;
@@ -313,6 +315,9 @@ impl Copy<'_> {
 fn remove_uncopied(shared: &Shared, compacted: u64) {
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
-        from = shared.state.write().state.index.compact(compacted, &key, STEP, |_| ());
+        let started = Instant::now();
+        let mut removed = 0;
+        from = shared.state.write().state.index.compact(compacted, &key, STEP, |_| removed += 1);
+        record_step(shared, started, removed);
     }
 }

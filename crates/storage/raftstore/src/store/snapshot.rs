@@ -3,12 +3,14 @@
 use super::read::for_each_visible;
 use super::{InstallError, Store, open};
 use crate::crash_point::CrashPoint;
+use crate::histograms::SNAPSHOT_SAVE;
 use crate::records::{Records, StateMetadata};
 use crate::snapshots::{
     self, IncomingSnapshot, OlderSnapshot, Sink, SnapshotError, SnapshotFile, SnapshotHeader, SnapshotWriter,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use tokio::time::Instant;
 
 impl Store {
     /// Creates a snapshot of the applied state. It is synced and verified when this returns, and only the newest two
@@ -41,10 +43,12 @@ impl Store {
         let compacted = header.metadata.compacted;
         let revision = header.metadata.revision;
         let files = &*self.shared.options.snapshots;
+        let started = Instant::now();
         let snapshot = snapshots::write::<SnapshotError>(files, &header, &self.shared.copied_bytes, |add| {
             for_each_visible(&self.shared, &records, compacted, revision, &mut |record| add(record))
         })?;
 
+        metrics::histogram!(SNAPSHOT_SAVE).record(started.elapsed());
         self.shared.counters.snapshots_written.fetch_add(1, Ordering::Relaxed);
         self.note_newest(&snapshot);
         Ok(snapshot)

@@ -44,6 +44,8 @@ impl Node {
         read: fn(&Store, &RangeRequest) -> std::result::Result<RangeResponse, ReadError>,
     ) -> Result<RangeResponse> {
         let _turn = self.take_turn(0).await?;
+        // As in etcd, the time of a range includes its read index, and that of a transaction does not.
+        let _timer = self.inner.store.counters().time_apply();
         if !request.serializable {
             self.linearize().instrument(spans::read_index()).await?;
         }
@@ -136,6 +138,7 @@ impl Node {
         if !is_txn_serializable(request) {
             self.linearize().instrument(spans::read_index()).await?;
         }
+        let _timer = self.inner.store.counters().time_apply();
         let check = || {
             self.check(|state, user| state.check(user, |held| held.permits_txn(state, request)))?;
             self.check_txn_open(request)

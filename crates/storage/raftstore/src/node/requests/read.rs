@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 /// Timeout of a read without a leader or quorum, as in etcd.
 const READ_TIMEOUT: Duration = Duration::from_secs(7);
@@ -114,15 +114,19 @@ impl Inner {
     /// Requests the read index from the leader and waits until it is applied here.
     async fn confirm_read(&self) -> Result<()> {
         let deadline = Instant::now() + READ_TIMEOUT;
-        let confirmed = async {
-            let index = self.leader_read_index().await?;
+        let timed_out = || Err(Error::NotApplied(Reason::TimedOut).into());
+
+        let Ok(index) = timeout_at(deadline, self.leader_read_index()).await else {
+            self.counters.slow_read_indexes.fetch_add(1, Ordering::Relaxed);
+            return timed_out();
+        };
+        let index = index?;
+
+        let applied = async {
             self.consensus.wait_applied(index).await.map_err(NodeError::from_read)?;
             self.wait_for_first_revision().await
         };
-
-        tokio::time::timeout_at(deadline, confirmed)
-            .await
-            .unwrap_or(Err(Error::NotApplied(Reason::TimedOut).into()))
+        timeout_at(deadline, applied).await.unwrap_or_else(|_| timed_out())
     }
 
     async fn leader_read_index(&self) -> Result<u64> {

@@ -31,6 +31,7 @@ impl Consensus {
         let role = self.raft.server_metrics();
         let is_leading = |role: &RaftServerMetrics<Config>| role.vote == vote && has_followers(role);
         let mut last_contact = Instant::now();
+        let mut last_turn = Instant::now();
 
         while is_leading(&role.borrow_watched()) {
             last_contact = last_contact.max(self.last_quorum_contact().unwrap_or(last_contact));
@@ -41,11 +42,23 @@ impl Consensus {
 
             if !is_paused {
                 self.raft.trigger().heartbeat().await.map_err(stopped)?;
+                self.count_if_late(last_turn.elapsed());
             }
+            last_turn = Instant::now();
             self.give_way_if_unreachable().await?;
             sleep(self.timeouts.heartbeat).await;
         }
         Ok(())
+    }
+
+    /// Counts the heartbeat for each other member as failed if it comes two intervals after the one before.
+    ///
+    /// Upstream: etcdserver.raftNode.processMessages
+    fn count_if_late(&self, gap: Duration) {
+        if gap > 2 * self.timeouts.heartbeat {
+            let others = self.members().into_iter().filter(|member| member.id != self.id).count();
+            metrics::counter!("etcd_server_heartbeat_send_failures_total").increment(others as u64);
+        }
     }
 
     /// Sets whether this leader campaigns after a transfer that has failed. Only openraft's election timer can make a
