@@ -2,7 +2,7 @@
 //! policy files, and webhooks.
 
 mod authorization_config;
-mod authorization_webhook;
+pub(crate) mod authorization_webhook;
 mod external_signer;
 mod front_proxy;
 mod history;

@@ -2,6 +2,7 @@
 //! `docs/reference/metrics.md`, and requests are counted by what they do.
 
 mod coverage;
+mod dashboards;
 mod deleted_objects;
 mod requests;
 pub(crate) mod scrape;

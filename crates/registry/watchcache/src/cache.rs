@@ -384,6 +384,8 @@ pub struct ResourceStats {
     pub bytes: usize,
     /// Changes that storage sent since the start.
     pub events_received: u64,
+    /// Initial events of all watches since the start, and the earlier changes with which they began.
+    pub initial_events: u64,
     /// Revision of the last change.
     pub revision: Revision,
 }

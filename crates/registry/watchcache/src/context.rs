@@ -34,7 +34,7 @@ pub(crate) struct CacheContext {
     compacted: AtomicU64,
     /// Highest revision for which a consistent read has requested progress.
     progress_requested: AtomicU64,
-    observer: Option<Arc<dyn StorageObserver>>,
+    pub(crate) observer: Option<Arc<dyn StorageObserver>>,
 }
 
 impl CacheContext {

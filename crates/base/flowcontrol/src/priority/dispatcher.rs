@@ -44,6 +44,8 @@ pub(super) struct Supply {
     room_max: u32,
     /// Seats that their levels lend, and that no other has borrowed.
     lendable: u32,
+    /// Seats that their levels lend, with the borrowed ones.
+    lent: u64,
 }
 
 impl Dispatcher {
@@ -74,8 +76,9 @@ impl Dispatcher {
         self.dispatch(now);
     }
 
-    /// Gives a request a seat, or a place in a queue. One that has started before is never rejected.
-    pub(super) fn arrive(&mut self, ticket: &Arc<Ticket>, now: Instant) -> Result<(), Rejection> {
+    /// Gives a request a seat, or a place in a queue. One that has started before is never rejected. Returns the
+    /// number of requests before it in its queue.
+    pub(super) fn arrive(&mut self, ticket: &Arc<Ticket>, now: Instant) -> Result<usize, Rejection> {
         // Those that wait come first.
         self.dispatch(now);
 
@@ -83,7 +86,7 @@ impl Dispatcher {
         let state = self.level_of(ticket);
         if state.level.take_seat(state.limit_for(ticket, supply)) {
             ticket.enter(State::Seated(None));
-            return Ok(());
+            return Ok(0);
         }
 
         let is_new = ticket.started.get().is_none();
@@ -100,9 +103,10 @@ impl Dispatcher {
             None => 0,
         };
 
+        let ahead = state.queues.length(queue);
         state.queues.push(queue, Arc::clone(ticket));
         ticket.enter(State::Queued(queue));
-        Ok(())
+        Ok(ahead)
     }
 
     /// Takes a request from its queue. Returns false if it is in none, because it has got a seat.
@@ -143,11 +147,11 @@ impl Dispatcher {
         let mut in_use: u64 = 0;
         let mut lent: u64 = 0;
         let mut borrowed: u64 = 0;
-        for LevelState { level, limits, .. } in self.levels.values() {
-            let seats = level.seats();
+        for state in self.levels.values() {
+            let seats = state.level.seats();
             in_use += u64::from(seats);
-            lent += u64::from(limits.nominal.saturating_sub(seats.max(limits.lower)));
-            borrowed += u64::from(seats.saturating_sub(limits.nominal));
+            lent += u64::from(state.lent(seats));
+            borrowed += u64::from(seats.saturating_sub(state.limits.nominal));
         }
 
         let room_max = self.seats.max(STORAGE_BACKLOG);
@@ -155,6 +159,7 @@ impl Dispatcher {
             has_room: !self.is_busy && in_use < u64::from(room_max),
             room_max,
             lendable: u32::try_from(lent.saturating_sub(borrowed)).unwrap_or(u32::MAX),
+            lent,
         }
     }
 
@@ -180,8 +185,24 @@ impl LevelState {
         }
     }
 
-    /// Seats that the level can have now on a server without room.
+    /// Seats that the level offers to others while it uses `seats`.
+    fn lent(&self, seats: u32) -> u32 {
+        self.limits.nominal.saturating_sub(seats.max(self.limits.lower))
+    }
+
+    /// The level's part of the server's seats: its nominal ones, with those that it has borrowed, and without those
+    /// that others have borrowed from it. Lenders give in proportion to their offers. So each seat counts for one
+    /// level, as in kube-apiserver.
     pub(super) fn current_limit(&self, supply: Supply) -> u32 {
+        let seats = self.level.seats();
+        let offered = self.lent(seats);
+        let borrowed_by_all = supply.lent - u64::from(supply.lendable);
+        let given = u64::from(offered).saturating_mul(borrowed_by_all).checked_div(supply.lent).unwrap_or(0);
+        seats.max(self.limits.nominal) - u32::try_from(given).unwrap_or(offered).min(offered)
+    }
+
+    /// Seats that the level can have now on a server without room.
+    fn limit_with_borrowing(&self, supply: Supply) -> u32 {
         let own_seats = self.level.seats().max(self.limits.nominal);
         own_seats.saturating_add(supply.lendable).min(self.limits.upper)
     }
@@ -197,7 +218,7 @@ impl LevelState {
         } else if supply.has_room || is_light {
             self.limits.upper
         } else if supply.lendable > 0 {
-            self.current_limit(supply)
+            self.limit_with_borrowing(supply)
         } else {
             self.limits.nominal
         };

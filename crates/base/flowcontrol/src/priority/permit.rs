@@ -85,6 +85,7 @@ async fn take_seat(
     let permit = Permit(Held::Ticket(Arc::clone(ticket)));
 
     if ticket.take_own_seat() {
+        schema.record_requests_ahead(0);
         schema.record_wait(Duration::ZERO);
         ticket.start(ticket.arrived);
     } else {
@@ -110,10 +111,8 @@ async fn wait_for_seat(
 
     let waiter = Waiter::new(ticket);
     let arrival = lock_dispatcher().arrive(ticket, ticket.arrived);
-    if let Err(rejection) = arrival {
-        ticket.schema.record_rejection_on_arrival();
-        return Err(rejection);
-    }
+    let ahead = arrival.inspect_err(|_| ticket.schema.record_rejection_on_arrival())?;
+    ticket.schema.record_requests_ahead(ahead);
 
     let _waiting = usage.wait_for(Wait::Queue);
     let mut wait = QueueWait { ticket, usage, is_cancelled: true };

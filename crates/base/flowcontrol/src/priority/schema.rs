@@ -20,6 +20,8 @@ pub struct Schema {
     /// Shares of the level.
     pub(super) shares: u32,
     pub(super) seats: Arc<Seats>,
+    /// `None` if the level has no queues.
+    queue_lengths: Option<OnceLock<Histogram>>,
     /// Each series exists from its first use.
     running: OnceLock<RunningMetrics>,
     queued: OnceLock<[Gauge; 2]>,
@@ -44,18 +46,25 @@ impl Schema {
         level: Arc<Level>,
         seats: Arc<Seats>,
     ) -> Schema {
-        Schema {
+        let schema = Schema {
             uid: spec.uid.clone(),
             level_uid: level_spec.uid.clone(),
             spec,
             level,
             shares: level_spec.shares,
             seats,
+            queue_lengths: level_spec.queuing.map(|_| OnceLock::new()),
             running: OnceLock::new(),
             queued: OnceLock::new(),
             waits: OnceLock::new(),
             executions: Default::default(),
+        };
+
+        // Dashboards must show an empty queue as 0, also if no request has ever waited in it.
+        if level_spec.queuing.is_some() {
+            schema.add_queued(0);
         }
+        schema
     }
 
     /// Counts a rejection, and returns `Retry-After` in seconds.
@@ -96,6 +105,17 @@ impl Schema {
         });
         for gauge in gauges {
             gauge.increment(change);
+        }
+    }
+
+    /// Records how many requests a new one has found in its queue: 0 if it got a seat at once. kube-apiserver puts
+    /// each request into a queue first, so the recorded length includes the request itself.
+    #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
+    pub(super) fn record_requests_ahead(&self, ahead: usize) {
+        if let Some(lengths) = &self.queue_lengths {
+            let register =
+                || histogram!("apiserver_flowcontrol_request_queue_length_after_enqueue", self.labels());
+            lengths.get_or_init(register).record((ahead + 1) as f64);
         }
     }
 

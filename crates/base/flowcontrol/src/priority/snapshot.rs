@@ -19,7 +19,7 @@ pub struct LevelSnapshot {
     pub is_quiescing: bool,
     /// Its seats.
     pub limits: Limits,
-    /// Seats that it can have now on a server without room.
+    /// Its nominal seats, with those that it has borrowed, and without those that others have borrowed from it.
     pub current_limit: u32,
     /// Its queues.
     pub queuing: Option<Queuing>,

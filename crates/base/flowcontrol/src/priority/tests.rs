@@ -212,6 +212,17 @@ async fn busy_server_lends_and_takes_back_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn current_limits_count_each_seat_for_one_level() {
+    let server = Server::with(&[level("a", 10), level("b", 20), level("c", 40)]).busy();
+    let limits = || Vec::from_iter(server.control.levels().iter().take(3).map(|level| level.current_limit));
+    assert_eq!(limits(), [10, 20, 40]);
+
+    let mut borrowers = server.send_many("a", "ann", 40);
+    assert_eq!(running(&mut borrowers), 40);
+    assert_eq!(limits(), [40, 10, 20]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn light_flow_passes_the_queued_flood_of_its_level() {
     let server = Server::with(&[level("shared", 10)]).busy();
     let mut flood = server.send_many("shared", "ann", 111);

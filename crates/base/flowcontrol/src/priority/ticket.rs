@@ -219,7 +219,8 @@ impl Ticket {
         }
 
         let waiter = Waiter::new(self);
-        let arrival: Result<(), Rejection> = self.schema.seats.dispatcher.lock().arrive(self, Instant::now());
+        let arrival: Result<usize, Rejection> =
+            self.schema.seats.dispatcher.lock().arrive(self, Instant::now());
         arrival.expect("a request that has started is not rejected");
         waiter.seated().await;
     }

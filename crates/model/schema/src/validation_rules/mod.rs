@@ -7,10 +7,12 @@
 
 mod compile;
 mod declared_type;
+mod timer;
 mod validate;
 
 pub use compile::{CompiledRule, FieldPathError, compile, find_field, normalize_field_path};
 pub use declared_type::declared_type;
+pub use timer::{RuleTimer, RuleWork, set_rule_timer};
 pub use validate::{Budget, ValidationRules};
 
 #[cfg(test)]

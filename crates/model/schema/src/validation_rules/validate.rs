@@ -2,6 +2,7 @@
 
 use super::compile::{CompiledRule, OLD_SELF, SELF, compile};
 use super::declared_type::declared_type;
+use super::timer::{RuleWork, timed};
 use crate::structural::{Changes, OldItems, PathStack, PathStep, SchemaType, Structural, push_member};
 use crate::validation::{ErrorList, error_size};
 use pintle_cel::{Compatibility, DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
@@ -65,7 +66,10 @@ impl ValidationRules {
     ///
     /// Upstream: schema/cel.NewValidator
     pub fn compile(schema: &Arc<Structural>) -> Option<ValidationRules> {
-        ValidationRules::of_value(schema, true, &Compatibility::stored())
+        if !schema.has_rules {
+            return None;
+        }
+        timed(RuleWork::Compilation, || ValidationRules::of_value(schema, true, &Compatibility::stored()))
     }
 
     /// Compiles the rules of a schema in a version of a custom resource. `is_resource` is whether its values have
@@ -84,7 +88,7 @@ impl ValidationRules {
     /// Errors of the rules that an object breaks. With `old`, the object that an update replaces, rules about values
     /// that have not changed only add warnings.
     pub fn validate<'a>(&'a self, object: &'a Value, old: Option<&'a Value>, errors: &mut ErrorList) {
-        self.validate_within(Budget::default(), object, old, errors);
+        timed(RuleWork::Evaluation, || self.validate_within(Budget::default(), object, old, errors));
     }
 
     /// [`ValidationRules::validate`] with a budget that several values share. Returns the rest of it. No

@@ -161,7 +161,10 @@ async fn secure(
         .inspect_err(|error| tracing::debug!(%address, %error, "connection closed"))
         .ok()?;
     let own = SocketAddr::new(own.ip().to_canonical(), own.port());
-    let log = |error: io::Error| log_failed_handshake(address.ip(), &format!("https://{own}"), &error);
+    let fail = |error: io::Error| {
+        metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
+        log_failed_handshake(address.ip(), &format!("https://{own}"), &error);
+    };
 
     let handshake = async {
         let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
@@ -170,30 +173,20 @@ async fn secure(
     };
     let handshake = socket_memory::charged(&options.memory, handshake);
 
-    let stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
-        Ok(Ok(Some(stream))) => stream,
-        Ok(Ok(None)) => {
-            log(io::Error::other("client sent an HTTP request to an HTTPS server"));
-            return None;
-        }
-        Ok(Err(error)) => {
-            metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
-            log(error);
-            return None;
-        }
-        Err(_) => {
-            metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
-            log(io::ErrorKind::TimedOut.into());
-            return None;
-        }
+    let outcome = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
+        Ok(Ok(Some(stream))) => Ok(stream),
+        Ok(Ok(None)) => Err(io::Error::other("client sent an HTTP request to an HTTPS server")),
+        Ok(Err(error)) => Err(error),
+        Err(_) => Err(io::ErrorKind::TimedOut.into()),
     };
+    let stream = outcome.map_err(fail).ok()?;
 
     let (_, session) = stream.get_ref();
     let chain = session.peer_certificates().unwrap_or_default();
     let certificate = match ClientCertificate::read(chain) {
         Ok(certificate) => Arc::new(certificate),
         Err(error) => {
-            log(io::Error::other(error.to_string()));
+            fail(io::Error::other(error.to_string()));
             return None;
         }
     };

@@ -54,7 +54,8 @@ impl ResourceView {
 
     /// Reads storage if the cache does not catch up in time.
     async fn get_latest(&self, key: &[u8]) -> Result<GetResponse> {
-        if self.wait_until_consistent(self.context.timing.get_timeout).await? {
+        let revision = self.current_revision().await?;
+        if self.wait_until_consistent(revision, self.context.timing.get_timeout).await {
             return Ok(self.get_cached(key));
         }
         Box::pin(self.get_from_storage(key, Freshness::Latest)).await

@@ -4,11 +4,13 @@ use super::view::ResourceView;
 use crate::error::{Error, Result};
 use crate::filter::{Filter, LabelHint};
 use crate::freshness::Freshness;
+use crate::observer::{ReadWait, StorageObserver};
 use crate::resource::{EntryMap, IndexLookup, Snapshot, undo};
 use pintle_meta::Str;
 use pintle_storage::{KeyRange, RangeRequest, Revision};
 use std::ops::Deref;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
@@ -88,7 +90,7 @@ impl CachedView {
     /// # Errors
     /// The others of [`list`](Self::list).
     pub async fn snapshot(&self, request: &ListRequest) -> Result<Snapshot> {
-        if let Some(snapshot) = self.read_cache(request).await? {
+        if let Some(snapshot) = self.read_cache(request, None).await? {
             return Ok(snapshot);
         }
 
@@ -120,7 +122,7 @@ impl ResourceView {
     /// # Errors
     /// Those of [`CachedView::snapshot`].
     pub async fn count(&self, range: KeyRange, freshness: Freshness) -> Result<Count> {
-        if let Some(cached) = self.read_cache(&ListRequest::new(range.clone(), freshness)).await? {
+        if let Some(cached) = self.read_cache(&ListRequest::new(range.clone(), freshness), None).await? {
             return Ok(Count { objects: cached.count(), revision: cached.revision() });
         }
 
@@ -142,32 +144,53 @@ impl ResourceView {
             self.index_labels(hint, &request.range).await;
         }
 
-        Ok(self.read_cache(request).await?.map(|cached| cached.for_filter(filter, hint.as_ref())))
+        let cached = self.read_cache(request, self.context.observer.as_deref()).await?;
+        Ok(cached.map(|cached| cached.for_filter(filter, hint.as_ref())))
     }
 
-    /// Lists from the cache. Returns `None` if it is not fresh enough, and storage must be read.
-    async fn read_cache(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
+    /// Lists from the cache. Returns `None` if it is not fresh enough, and storage must be read. `observer` gets the
+    /// wait for a revision. The server's lookups for other requests have none, because kube-apiserver makes them in
+    /// informers.
+    async fn read_cache(
+        &self,
+        request: &ListRequest,
+        observer: Option<&dyn StorageObserver>,
+    ) -> Result<Option<Snapshot>> {
         self.check_reachable()?;
+        let begin_wait = || observer.map(|observer| ReadWait::begin(observer, &self.resource.prefix));
 
         match request.freshness {
             _ if !self.reflector.cached => Ok(None),
-            freshness if self.is_fresh_enough(freshness) => Ok(Some(self.list_cached(request))),
+            freshness if self.is_fresh_enough(freshness) => {
+                if freshness != Freshness::Any
+                    && let Some(observer) = observer
+                {
+                    observer.observe_wait(&self.resource.prefix, Duration::ZERO);
+                }
+                Ok(Some(self.list_cached(request)))
+            }
             Freshness::Any => {
                 self.wait_until_loaded(self.deadline()).await?;
                 Ok(Some(self.list_cached(request)))
             }
             Freshness::NotOlderThan(revision) => {
-                let deadline = self.deadline();
-                self.wait_until_loaded(deadline).await?;
-                self.wait_until_synced(revision, deadline).await?;
+                self.wait_for_list(revision, begin_wait()).await?;
                 Ok(Some(self.list_cached(request)))
             }
             // The cache may still have this revision, but then a continue token would never expire.
             // Upstream: cacher.watchCache.Compact
             Freshness::Exact(revision) if self.context.is_compacted(revision) => Ok(None),
-            Freshness::Exact(revision) => self.list_cached_at(request, revision).await,
+            Freshness::Exact(revision) => {
+                self.wait_for_list(revision, begin_wait()).await?;
+                Ok(self.list_cached_at(request, revision))
+            }
             Freshness::Latest => {
-                if self.wait_until_consistent(self.context.timing.read_timeout).await? {
+                let revision = self.current_revision().await?;
+                let wait = begin_wait();
+                let is_consistent =
+                    self.wait_until_consistent(revision, self.context.timing.read_timeout).await;
+                drop(wait);
+                if is_consistent {
                     return Ok(Some(self.list_cached(request)));
                 }
 
@@ -187,17 +210,17 @@ impl ResourceView {
         request.snapshot_of(synced.max(applied), map)
     }
 
-    async fn list_cached_at(&self, request: &ListRequest, revision: Revision) -> Result<Option<Snapshot>> {
+    async fn wait_for_list(&self, revision: Revision, _wait: Option<ReadWait<'_>>) -> Result<()> {
         let deadline = self.deadline();
         self.wait_until_loaded(deadline).await?;
-        self.wait_until_synced(revision, deadline).await?;
+        self.wait_until_synced(revision, deadline).await
+    }
 
+    fn list_cached_at(&self, request: &ListRequest, revision: Revision) -> Option<Snapshot> {
         // The changes are undone in a clone of the map, after the lock is released.
-        let Some((mut map, changes)) = self.resource.read(|state| state.at(revision)) else {
-            return Ok(None);
-        };
+        let (mut map, changes) = self.resource.read(|state| state.at(revision))?;
         undo(&mut map, &changes);
-        Ok(Some(request.snapshot_of(revision, map)))
+        Some(request.snapshot_of(revision, map))
     }
 
     /// Waits for a permit to list from storage. Their number is limited, because the cache exists to keep this load

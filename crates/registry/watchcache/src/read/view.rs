@@ -208,17 +208,16 @@ impl ResourceView {
         Err(Error::TooLargeRevision { requested: revision, current: self.reflector.synced.get() })
     }
 
-    /// Waits until the cache contains every write acknowledged before the call. Returns false if it does not within
-    /// `timeout`; then storage must be read.
-    pub(super) async fn wait_until_consistent(&self, timeout: Duration) -> Result<bool> {
-        let revision = self.current_revision().await?;
+    /// Waits until the cache has reached `revision`, which is the current one of storage. Returns false if it does not
+    /// within `timeout`; then storage must be read.
+    pub(super) async fn wait_until_consistent(&self, revision: Revision, timeout: Duration) -> bool {
         if self.has_reached(revision) {
-            return Ok(true);
+            return true;
         }
 
         // A read of storage costs less than the write that would advance the cache.
         if !self.reflector.sees_all_revisions() {
-            return Ok(false);
+            return false;
         }
 
         let deadline = Instant::now() + timeout;
@@ -230,7 +229,7 @@ impl ResourceView {
             self.reflector.synced.wait_for(revision, deadline).await
                 && self.wait_until_loaded(deadline).await.is_ok()
         };
-        Ok(Box::pin(reached).await)
+        Box::pin(reached).await
     }
 
     pub(super) fn deadline(&self) -> Instant {

@@ -45,6 +45,7 @@ pub(crate) struct ResourceCache {
     total_usage: Arc<Usage>,
     wakeups: AtomicU64,
     events_received: AtomicU64,
+    initial_events: AtomicU64,
 }
 
 /// What is kept of each object.
@@ -115,6 +116,7 @@ impl ResourceCache {
             total_usage,
             wakeups: AtomicU64::new(0),
             events_received: AtomicU64::new(0),
+            initial_events: AtomicU64::new(0),
         }
     }
 
@@ -249,6 +251,13 @@ impl ResourceCache {
         self.events_received.fetch_add(events, Ordering::Relaxed);
     }
 
+    /// Counts objects or changes that existed before their watch.
+    ///
+    /// Upstream: cacher.cacheWatcher.processInterval
+    pub(crate) fn count_initial(&self, events: u64) {
+        self.initial_events.fetch_add(events, Ordering::Relaxed);
+    }
+
     /// Sizes and counts of this resource.
     pub(crate) fn stats(&self) -> ResourceStats {
         let events_received = self.events_received.load(Ordering::Relaxed);
@@ -256,6 +265,7 @@ impl ResourceCache {
             objects: state.map.len(),
             bytes: state.map.bytes(),
             events_received,
+            initial_events: self.initial_events.load(Ordering::Relaxed),
             revision: state.applied,
         })
     }

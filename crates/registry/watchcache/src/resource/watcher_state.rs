@@ -123,6 +123,7 @@ impl ResourceCache {
                 group.set_idle(&watcher);
             } else {
                 watcher.set_position(Some(position));
+                self.count_initial(next - position);
             }
             Ok(Registration { group, state: watcher, after })
         })

@@ -16,18 +16,21 @@ use crate::filter::{Filter, LabelHint};
 /// Initial events of a watch.
 pub(crate) struct InitialEvents {
     revision: Revision,
+    /// Number of events so far.
+    pub(super) delivered: u64,
     objects: BoxStream<'static, Result<Arc<Entry>>>,
 }
 
 impl InitialEvents {
     pub(crate) fn new(revision: Revision, objects: BoxStream<'static, Result<Arc<Entry>>>) -> InitialEvents {
-        InitialEvents { revision, objects }
+        InitialEvents { revision, delivered: 0, objects }
     }
 
     /// The next object, or the end of the initial events.
     pub(super) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Delivery> {
         Poll::Ready(match ready!(self.objects.poll_next_unpin(context)) {
             Some(Ok(entry)) => {
+                self.delivered += 1;
                 let revision = entry.mod_revision();
                 Delivery::Event(WatchEvent {
                     kind: EventKind::Added,

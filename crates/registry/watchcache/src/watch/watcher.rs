@@ -151,7 +151,9 @@ impl Watcher {
         };
 
         match &delivery {
-            Delivery::InitialEventsEnd(_) => self.initial = None,
+            Delivery::InitialEventsEnd(_) => {
+                self.resource.count_initial(self.initial.take().map_or(0, |initial| initial.delivered));
+            }
             Delivery::Ended(reason) => self.ended = Some(*reason),
             Delivery::Event(_) => {}
         }

@@ -27,7 +27,7 @@ pub(crate) mod revocations;
 mod service_ranges;
 mod settings;
 mod storage_health;
-mod storage_metrics;
+pub(crate) mod storage_metrics;
 pub(crate) mod work_queue;
 
 use controllers::{cluster_role_aggregation, leader_election, service_accounts};

@@ -6,6 +6,7 @@
 use futures_util::future::join_all;
 use metrics::gauge;
 use pintle_handlers::Server;
+use pintle_schema::resource::Resource;
 use pintle_storage::{ClusterIndex, RangeRequest, Result};
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,8 +55,23 @@ async fn read_size(server: &Server, cluster: ClusterIndex) -> Result<()> {
     Ok(())
 }
 
+/// Built-in resources, without those that only serve the stored objects of the core group again, as `events.k8s.io`
+/// does. Sums over resources would count these objects twice.
+pub(crate) fn stored_built_in<'a>() -> impl Iterator<Item = &'a Arc<Resource>> {
+    let all = pintle_catalog::catalog().resources();
+    let stored_in_core = all.iter().filter(|resource| resource.group.is_empty());
+    let core = Vec::from_iter(stored_in_core.filter_map(|resource| Some(&resource.storage.as_ref()?.prefix)));
+
+    all.iter().filter(move |resource| {
+        resource
+            .storage
+            .as_ref()
+            .is_some_and(|storage| resource.group.is_empty() || !core.contains(&&storage.prefix))
+    })
+}
+
 async fn count_objects(server: &Server) -> Result<()> {
-    let mut resources = pintle_catalog::catalog().resources().to_vec();
+    let mut resources = Vec::from_iter(stored_built_in().cloned());
     let served = server.served().stored().into_iter().map(|(_, endpoint)| endpoint.resource);
     resources.extend(served.filter(|resource| resource.is_custom()));
 

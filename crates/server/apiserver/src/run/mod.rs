@@ -8,6 +8,7 @@ mod connection_source;
 mod left_behind;
 mod list_metrics;
 mod restart;
+mod rule_metrics;
 mod scrape;
 mod server_tls;
 mod service_accounts;
@@ -341,9 +342,8 @@ fn cache_config(config: &Config) -> CacheConfig {
     for prefix in &config.uncached_prefixes {
         defaults.separate_prefixes.push(SeparatePrefix { prefix: prefix.clone(), cached: false });
     }
-    if UngatedChange::StorageListsAreMeasured.applies(config.feature_gates) {
-        defaults.observer = Some(Arc::new(ListMetrics { storage_prefix: config.storage_prefix.clone() }));
-    }
+    let measures_lists = UngatedChange::StorageListsAreMeasured.applies(config.feature_gates);
+    defaults.observer = Some(Arc::new(ListMetrics::new(config.storage_prefix.clone(), measures_lists)));
 
     CacheConfig {
         // Storage in this process reads each disk block once per page, and returns values without copying

@@ -2,6 +2,7 @@
 //! watches.
 
 use super::stale_series::StaleSeries;
+use crate::background::storage_metrics::stored_built_in;
 use crate::background::work_queue::observe_work_queues;
 use ::metrics::{Key, Label, counter, gauge};
 use futures_util::FutureExt;
@@ -20,6 +21,7 @@ pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> S
     gauge!("kubernetes_build_info", build.collect::<Vec<_>>()).set(1);
     set_feature_gates(server.config.feature_gates);
     create_series(server);
+    super::rule_metrics::start();
 
     let observed = Arc::downgrade(server);
     server.monitoring.exporter.before_scrape(move || {
@@ -87,7 +89,7 @@ fn set_object_metrics(server: &Server) {
     let served = server.served();
     let versions = served.groups().flat_map(|group| &group.versions).filter(|version| version.is_custom());
     let custom = versions.flat_map(|version| &version.resources).map(|(resource, _)| resource);
-    let resources = custom.chain(pintle_catalog::catalog().resources());
+    let resources = custom.chain(stored_built_in());
     let resources: HashMap<String, _> =
         resources.map(|resource| (resource.group_resource().to_string(), resource)).collect();
     let exporter = &server.monitoring.exporter;
@@ -109,6 +111,10 @@ fn set_object_metrics(server: &Server) {
             gauge!("apiserver_storage_objects", "resource" => name.to_string()).set(stats.objects as f64);
             gauge!("apiserver_resource_objects", labels()).set(stats.objects as f64);
             gauge!("apiserver_resource_size_estimate_bytes", labels()).set(stats.bytes as f64);
+            counter!("apiserver_init_events_total", labels()).absolute(stats.initial_events);
+            // The cache offers a change to its watches in the step in which it receives it.
+            counter!("apiserver_watch_cache_events_dispatched_total", labels())
+                .absolute(stats.events_received);
         }
 
         counter!("apiserver_storage_events_received_total", labels()).absolute(stats.events_received);
@@ -122,13 +128,17 @@ fn resource_of(key: &Key) -> Option<String> {
     let label = |name: &str| key.labels().find(|label| label.key() == name).map_or("", Label::value);
     match key.name() {
         "apiserver_storage_objects" => Some(label("resource").to_owned()),
-        "apiserver_resource_objects"
+        "apiserver_init_events_total"
+        | "apiserver_resource_objects"
         | "apiserver_resource_size_estimate_bytes"
         | "apiserver_storage_events_received_total"
         | "apiserver_storage_list_duration_seconds"
+        | "apiserver_watch_cache_events_dispatched_total"
         | "apiserver_watch_cache_events_received_total"
         | "apiserver_watch_cache_initialization_duration_seconds"
         | "apiserver_watch_cache_initialization_errors_total"
+        | "apiserver_watch_cache_initializations_total"
+        | "apiserver_watch_cache_read_wait_seconds"
         | "apiserver_watch_cache_resource_version" => Some(
             GroupResource { group: label("group").into(), resource: label("resource").into() }.to_string(),
         ),

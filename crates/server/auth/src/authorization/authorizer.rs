@@ -95,6 +95,10 @@ pub trait Authorizer: std::fmt::Debug + Send + Sync {
     /// Decision for one request.
     fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation>;
 
+    /// Records a result of [`authorize`](Self::authorize) in the metrics. It is a call of its own, because a future
+    /// around the other one would cost each request an allocation.
+    fn record(&self, _: Decision) {}
+
     /// Rules that apply to a user in a namespace.
     fn rules<'a>(&'a self, user: &'a User, namespace: &'a str) -> BoxFuture<'a, UserRules>;
 

@@ -1,5 +1,6 @@
 //! Creates the authorizers of a configuration.
 
+use super::counted::Counted;
 use super::{AlwaysAllow, AlwaysDeny, Authorizer, ConfiguredAuthorizer, Webhook};
 use pintle_config::{AuthorizationMode, EgressSelector};
 use pintle_sources::Sources;
@@ -49,7 +50,11 @@ impl AuthorizerFactory {
         &self,
         configured: &[ConfiguredAuthorizer],
     ) -> Result<Vec<Arc<dyn Authorizer>>, AuthorizerError> {
-        configured.iter().map(|entry| self.authorizer(entry)).collect()
+        let mut authorizers: Vec<Arc<dyn Authorizer>> = Vec::new();
+        for entry in configured {
+            authorizers.push(Arc::new(Counted::new(entry, self.authorizer(entry)?)));
+        }
+        Ok(authorizers)
     }
 
     fn authorizer(&self, configured: &ConfiguredAuthorizer) -> Result<Arc<dyn Authorizer>, AuthorizerError> {

@@ -11,6 +11,7 @@ mod abac;
 mod attributes;
 mod authorizer;
 mod configuration;
+mod counted;
 mod factory;
 pub(crate) mod impersonation;
 mod node;
@@ -205,6 +206,7 @@ async fn ask(authorizers: &[Arc<dyn Authorizer>], attributes: &Attributes<'_>) -
 
     for authorizer in authorizers {
         let evaluation = authorizer.authorize(attributes).await;
+        authorizer.record(evaluation.decision);
         if evaluation.decision != Decision::NoOpinion {
             return evaluation;
         }

@@ -70,6 +70,13 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     )
     .with_labels(&["apiserver_id_hash", "status"]),
     new(
+        "apiserver_authorization_decisions_total",
+        Counter,
+        Alpha,
+        "Actions that an authorizer has allowed or denied.",
+    )
+    .with_labels(&["decision", "name", "type"]),
+    new(
         "apiserver_authorization_match_condition_evaluation_errors_total",
         Counter,
         Alpha,

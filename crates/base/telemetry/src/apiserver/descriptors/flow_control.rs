@@ -5,6 +5,7 @@ use super::Stability::{Alpha, Beta};
 use super::{Descriptor, new, ours};
 
 const REQUEST_SECONDS: &[f64] = &[0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0];
+const QUEUE_LENGTHS: &[f64] = &[0.0, 10.0, 25.0, 50.0, 100.0, 250.0, 500.0, 1000.0];
 const SEATS: &[f64] = &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 100.0];
 
 pub(super) const DESCRIPTORS: &[Descriptor] = &[
@@ -25,7 +26,7 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "apiserver_flowcontrol_current_limit_seats",
         Gauge,
         Alpha,
-        "Seats that a priority level may use now.",
+        "Nominal seats of a priority level, plus those it has borrowed, minus those borrowed from it.",
     )
     .with_labels(&["priority_level"]),
     new(
@@ -58,6 +59,13 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "Time for which a request was executed.",
     )
     .with_labels(&["flow_schema", "priority_level", "type"]),
+    new(
+        "apiserver_flowcontrol_request_queue_length_after_enqueue",
+        Histogram(QUEUE_LENGTHS),
+        Alpha,
+        "Length of the queue of a new request, including itself: 1 if it gets a seat at once.",
+    )
+    .with_labels(&["flow_schema", "priority_level"]),
     new(
         "apiserver_flowcontrol_request_wait_duration_seconds",
         Histogram(REQUEST_SECONDS),
