@@ -150,7 +150,7 @@ groups:
             1% of the requests of the priority level {{ $labels.priority_level }} wait longer than
             {{ $value | humanizeDuration }}.
 
-      # The wait for a processor is neither in the SLI nor in the metrics of flow control.
+      # The whole time of a request, whatever it waits for.
       - alert: PintleRequestsDelayed
         expr: |
           histogram_quantile(0.99, sum by (cluster, instance, le) (
@@ -177,6 +177,22 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#a-webhook-is-slow-or-down
           description: >-
             1% of the calls of {{ $labels.name }} take longer than {{ $value | humanizeDuration }}.
+
+      # A dead webhook fails quickly. With the failure policy Ignore, no request fails either.
+      - alert: PintleWebhookFails
+        expr: |
+          sum by (cluster, name) (
+            rate(apiserver_admission_webhook_rejection_count{job="apiserver", error_type="calling_webhook_error"}[5m])
+            or rate(apiserver_admission_webhook_fail_open_count{job="apiserver"}[5m])
+          ) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Calls of an admission webhook fail.
+          runbook_url: docs/operations/troubleshooting.md#a-webhook-is-slow-or-down
+          description: >-
+            {{ $value | humanize }} calls of {{ $labels.name }} fail per second. Their requests are rejected, or pass
+            unchecked with the failure policy Ignore.
 
       - alert: PintleAdmissionDoesNotCompile
         expr: max by (cluster, resource) (pintle_admission_compilation_errors{job="apiserver"}) > 0

@@ -191,6 +191,20 @@ tests:
           - {labels: '{alertname="PintleStorageMemoryBudgetExhausted"}', value: 1}
           - {labels: '{alertname="PintleStorageMemoryNearLimit"}', value: 1}
 
+  - name: a webhook fails with either failure policy
+    interval: 1m
+    input_series:
+      - {series: 'apiserver_admission_webhook_rejection_count{job="apiserver", name="fail", error_type="calling_webhook_error"}', values: 0+1x30}
+      - {series: 'apiserver_admission_webhook_fail_open_count{job="apiserver", name="ignore"}', values: 0+1x30}
+      - {series: 'apiserver_admission_webhook_rejection_count{job="apiserver", name="denies", error_type="no_error"}', values: 0+60x30}
+      - {series: 'apiserver_admission_webhook_fail_open_count{job="apiserver", name="restarted"}', values: 0x26 50x3}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing", name!=""})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="PintleWebhookFails", name="fail"}', value: 1}
+          - {labels: '{alertname="PintleWebhookFails", name="ignore"}', value: 1}
+
   - name: a disk or a quota is nearly full
     interval: 1m
     input_series:

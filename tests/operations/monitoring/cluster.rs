@@ -14,6 +14,7 @@ use pintle_tests::{
 use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
 use pintle_wire::pintle::tenants::{ChangeRequest, Tenant, change_request};
 use serde_json::json;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -24,7 +25,7 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const CONFIG_MAP: &str =
+pub(crate) const CONFIG_MAP: &str =
     r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "load-"}}"#;
 
 /// Running cluster. Its clients stop on drop.
@@ -37,9 +38,11 @@ pub(crate) struct Cluster {
     pub(crate) archiver: String,
     /// `ca.crt`, `monitoring.crt` and `monitoring.key`.
     pub(crate) certificates: Directory,
-    _clients: JoinSet<()>,
+    pub(crate) clients: JoinSet<()>,
+    apiservers: Vec<Apiserver>,
     _archiver: Process,
-    _members: Vec<Process>,
+    /// In the order of `storage`.
+    pub(crate) members: Vec<Process>,
     _data: Directory,
 }
 
@@ -72,7 +75,7 @@ impl Cluster {
         let archiving = Archive::in_directory(&data).start(&plan.clients, &[&metrics], log);
 
         let mut clients = JoinSet::new();
-        let mut servers = Vec::new();
+        let mut apiservers = Vec::new();
         for index in 0..2 {
             let server = Apiserver::start(&[
                 &format!("--etcd-servers={}", plan.clients.join(",")),
@@ -83,26 +86,32 @@ impl Cluster {
                 &format!("--encryption-provider-config={}", encryption_config.display()),
                 "--encryption-provider-config-automatic-reload",
             ]);
-            servers.push(server.address().to_string());
 
             // Prometheus is forbidden to scrape until the default roles are stored.
             let mut connection = connect_when_ready(&server, path).await;
             if index == 0 {
                 cause_incidents(&mut connection, &encryption_config).await;
             }
-            clients.spawn(use_server(server, connection, path.to_owned()));
+            clients.spawn(use_server(connection, connect(&server, path).await));
+            apiservers.push(server);
         }
 
         Cluster {
             storage,
-            servers,
+            servers: apiservers.iter().map(|server| server.address().to_string()).collect(),
             archiver,
             certificates,
-            _clients: clients,
+            clients,
+            apiservers,
             _archiver: archiving,
-            _members: members,
+            members,
             _data: data,
         }
+    }
+
+    /// Connects to an API server as an administrator.
+    pub(crate) async fn connect(&self, server: usize) -> Connection {
+        connect(&self.apiservers[server], self.certificates.path()).await
     }
 }
 
@@ -126,13 +135,12 @@ async fn connect_when_ready(server: &Apiserver, certificates: &Path) -> Connecti
 }
 
 /// Watches ConfigMaps, and creates and lists some, until the task is dropped.
-async fn use_server(server: Apiserver, mut connection: Connection, certificates: PathBuf) {
+async fn use_server(mut connection: Connection, mut watcher: Connection) {
     let send = async |connection: &mut Connection, method: &str, path: &str, body: &'static str| {
         let headers = [("content-type", "application/json")];
         connection.send(request(method, path, &headers, body)).await.unwrap().status
     };
 
-    let mut watcher = connect(&server, &certificates).await;
     let watch = format!("{CONFIG_MAPS}?watch=true");
     let mut watched = watcher.open(request("GET", &watch, &[], "")).await.unwrap().into_body();
 
@@ -195,21 +203,31 @@ async fn store_secret_through_webhook(admin: &mut Connection) {
     let directory = Directory::new();
     let webhook = WebhookServer::start_with_tls(Planned::Body(500, String::new()), directory.path()).await;
 
-    let url = format!("https://{}", webhook.address());
-    let ca_bundle = base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap());
-    let configuration = json!({"metadata": {"name": "secrets"}, "webhooks": [{
-        "name": "secrets.example.com", "clientConfig": {"url": url, "caBundle": ca_bundle},
-        "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]}],
-        "failurePolicy": "Ignore", "sideEffects": "None", "admissionReviewVersions": ["v1"],
-    }]});
-    let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-    create(admin, path, &configuration.to_string()).await;
+    add_webhook(admin, "secrets", webhook.address(), &directory).await;
 
     eventually!(every = POLL_INTERVAL, {
         create(admin, "/api/v1/namespaces/default/secrets", r#"{"metadata": {"generateName": "a-"}}"#).await;
         !webhook.received().is_empty()
     })
     .await;
+}
+
+/// Adds the webhook `RESOURCE.example.com`, whose failures are ignored. `directory` has its `ca.crt`.
+pub(crate) async fn add_webhook(
+    admin: &mut Connection,
+    resource: &str,
+    address: SocketAddr,
+    directory: &Directory,
+) {
+    let url = format!("https://{address}");
+    let ca_bundle = base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap());
+    let configuration = json!({"metadata": {"name": resource}, "webhooks": [{
+        "name": format!("{resource}.example.com"), "clientConfig": {"url": url, "caBundle": ca_bundle},
+        "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": [resource]}],
+        "failurePolicy": "Ignore", "timeoutSeconds": 2, "sideEffects": "None", "admissionReviewVersions": ["v1"],
+    }]});
+    let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+    create(admin, path, &configuration.to_string()).await;
 }
 
 async fn reject_request(admin: &mut Connection) {

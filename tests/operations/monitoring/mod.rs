@@ -3,6 +3,7 @@
 
 mod cluster;
 mod expressions;
+mod faults;
 mod mistakes;
 
 use crate::support::run;
@@ -40,7 +41,7 @@ async fn rules_and_dashboard_find_their_metrics() {
     }
 
     let cluster = Cluster::start().await;
-    let prometheus = Prometheus::start(&cluster).await;
+    let prometheus = Prometheus::start(&cluster, &source(RULES)).await;
     let expressions = expressions::all();
     assert!(expressions.len() > 50, "{expressions:?}");
 
@@ -71,6 +72,15 @@ async fn alerts_fire_when_their_fault_lasts() {
     let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/operations/monitoring/alerts.yaml");
     let tested = run("promtool", &["test", "rules", tests]).await;
     assert_eq!(tested.code, Some(0), "{}{}", tested.stdout, tested.stderr);
+}
+
+#[test]
+fn promtool_expects_each_alert_to_fire() {
+    let tests = include_str!("alerts.yaml");
+    for alert in expressions::alerts() {
+        let expected = format!("- {{labels: '{{alertname=\"{}\"", alert.name);
+        assert!(tests.contains(&expected), "alerts.yaml does not expect {}", alert.name);
+    }
 }
 
 #[test]
@@ -111,11 +121,11 @@ fn has_prometheus() -> bool {
 }
 
 impl Prometheus {
-    /// Starts Prometheus for a cluster.
-    pub(crate) async fn start(cluster: &Cluster) -> Prometheus {
+    /// Starts Prometheus for a cluster, with this text in `rules.yaml`.
+    pub(crate) async fn start(cluster: &Cluster, rules: &str) -> Prometheus {
         let directory = Directory::new();
         copy_certificates(cluster, directory.path());
-        directory.write("rules.yaml", &source(RULES));
+        directory.write("rules.yaml", rules);
         let config = directory.write("prometheus.yml", &configuration(cluster));
         run("promtool", &["check", "config", config.to_str().unwrap()]).await.assert_success();
 
