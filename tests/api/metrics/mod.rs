@@ -2,5 +2,6 @@
 //! `docs/reference/metrics.md`, and requests are counted by what they do.
 
 mod coverage;
+mod dashboards;
 mod deleted_objects;
 mod requests;
