@@ -1,5 +1,6 @@
 //! `pintle trace` and `/debug/trace`: what a trace has, and who sees what of it. One server serves all cases.
 
+mod failures;
 mod outcomes;
 mod rejections;
 
@@ -153,6 +154,7 @@ async fn traces_explain_requests_and_leak_nothing() {
     bad_input_sends_nothing(&fixture).await;
     viewer_sees_only_what_they_may_read(&mut fixture).await;
     nobody_sees_secret_values(&mut fixture).await;
+    failures::check(&mut fixture).await;
     rejections::check(&mut fixture).await;
     outcomes::check(&mut fixture).await;
     requests_of_others_are_sampled_while_somebody_looks(&mut fixture).await;

@@ -44,7 +44,7 @@ async fn each_stage_is_named(fixture: &Fixture) {
         assert_rejected(fixture, arguments, &object.to_string(), stage, help).await;
     }
 
-    assert_rejected(fixture, "get configmaps beer", "", "cacher.Get", "check the name").await;
+    assert_rejected(fixture, "get configmaps beer", "", "read", "check the name").await;
     assert_rejected(fixture, "get tokenreviews", "", "routing", "lists the verbs").await;
 }
 

@@ -78,7 +78,7 @@ fn help(stage: &str, step: &Value, code: i64) -> String {
         "validation" => {
             "correct these fields in the manifest, or fix the policy or webhook that changed them"
         }
-        "storage" | "cacher.Get" if code == 404 => "check the name, and name the namespace with -n",
+        "storage" | "read" if code == 404 => "check the name, and name the namespace with -n",
         "storage" if name.starts_with("create") => {
             "choose another name, or leave out --create to trace an apply"
         }

@@ -7,7 +7,7 @@ mod request_trace;
 pub use recent_requests::{RecentRequests, TRACE_PATH, UI_PATH, is_polled_by_page};
 pub use request_trace::{RequestTrace, handler_span};
 
-use super::{Trace, Tracer};
+use crate::trace::{Outline, Trace, Tracer};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use pintle_storage::trace::STAGE;
@@ -29,9 +29,10 @@ pub struct Stages {
     times: Mutex<SmallVec<[StageTime; USUAL_STAGES]>>,
     is_traced: AtomicBool,
     trace: OnceLock<Box<Mutex<Trace>>>,
+    outline: Mutex<Outline>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct StageTime {
     name: &'static str,
     runs: u32,
@@ -41,7 +42,17 @@ struct StageTime {
 impl Stages {
     /// Runs a stage with a span of the same name. Its time begins with this call.
     pub fn run<F: Future>(&self, name: &'static str, work: F) -> impl Future<Output = F::Output> {
-        let span = tracing::info_span!(target: STAGE, "stage", otel.name = name);
+        self.run_as(name, name, work)
+    }
+
+    /// Runs a stage whose span has the name that kube-apiserver gives it.
+    pub fn run_as<F: Future>(
+        &self,
+        name: &'static str,
+        span_name: &'static str,
+        work: F,
+    ) -> impl Future<Output = F::Output> {
+        let span = tracing::info_span!(target: STAGE, "stage", otel.name = span_name);
         self.run_in(name, span, work)
     }
 
@@ -62,10 +73,31 @@ impl Stages {
 
     /// Access to the trace of the request.
     pub fn tracer(&self) -> Tracer<'_> {
-        if !self.is_traced.load(Ordering::Relaxed) {
-            return Tracer(None);
+        let is_traced = self.is_traced.load(Ordering::Relaxed);
+        let trace = if is_traced { self.trace.get().map(Box::as_ref) } else { None };
+        Tracer { trace, outline: Some(&self.outline) }
+    }
+
+    /// Records that the authorizers have rejected the request.
+    pub fn mark_forbidden(&self) {
+        self.outline.lock().is_forbidden = true;
+    }
+
+    /// Whether the authorizers have rejected the request.
+    pub fn is_forbidden(&self) -> bool {
+        self.outline.lock().is_forbidden
+    }
+
+    /// For a request that was not traced: its times, with a trace that can take the steps of its failure. It is a
+    /// copy, because the stages of a request that has timed out may still run.
+    #[must_use]
+    pub fn outlined(&self) -> Stages {
+        Stages {
+            times: Mutex::new(self.times.lock().clone()),
+            is_traced: AtomicBool::new(true),
+            trace: OnceLock::from(Box::new(Mutex::new(self.outline.lock().to_trace()))),
+            outline: Mutex::default(),
         }
-        Tracer(self.trace.get().map(Box::as_ref))
     }
 
     /// Records the following steps.
@@ -76,7 +108,7 @@ impl Stages {
 
     /// Ends the trace, and returns it; `None` if the request is not traced.
     pub fn take_trace(&self) -> Option<Trace> {
-        let trace = self.tracer().0?;
+        let trace = self.tracer().trace?;
         self.is_traced.store(false, Ordering::Relaxed);
         Some(std::mem::take(&mut *trace.lock()))
     }

@@ -8,7 +8,9 @@
 //! read.
 
 mod change;
+mod failures;
 mod open_watches;
+mod outline;
 mod record;
 mod step;
 mod store;
@@ -17,6 +19,7 @@ mod tests;
 
 pub use change::{Change, changed_parts, mask_secret};
 pub use open_watches::{ListedWatch, OpenWatches, WatchClient};
+pub(crate) use outline::Outline;
 pub use record::{Note, ObjectRef, RecordedStep, Sensitivity, Trace, Verdict};
 pub use step::{Step, Tracer};
 pub use store::{FinishedTrace, Purpose, Traces};

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Size from which steps are recorded without their notes and changes, in bytes.
 const SIZE_MAX: usize = 96 * 1024;
 const STEPS_MAX: usize = 200;
-const SOURCES_MAX: usize = 16;
+pub(super) const SOURCES_MAX: usize = 16;
 
 /// Trace of one request.
 #[derive(Debug, Default)]
@@ -26,6 +26,8 @@ pub struct Trace {
     pub sources: Vec<ObjectRef>,
     /// Whether something is left out because of the limits.
     pub is_truncated: bool,
+    /// Whether the request was not traced, so that only its failure is known.
+    pub is_outline: bool,
     /// Whether the request has ended. The few steps that report its outcome are recorded beyond the limits.
     pub has_ended: bool,
     pub(super) secrecy: Secrecy,
@@ -174,7 +176,19 @@ impl Trace {
             + self.sources.iter().chain(&self.target).map(ObjectRef::size).sum::<usize>()
     }
 
-    pub(super) fn add_source(&mut self, source: ObjectRef) {
+    pub(super) fn add_written(&mut self, object: ObjectRef, secrecy: Secrecy) {
+        self.secrecy = secrecy;
+        self.add_source(object);
+    }
+
+    pub(super) fn add_quoted(&mut self, object: ObjectRef) {
+        if object.is_of("", "secrets") {
+            self.secrecy = Secrecy::Unknown;
+        }
+        self.add_source(object);
+    }
+
+    fn add_source(&mut self, source: ObjectRef) {
         if self.sources.contains(&source) {
             return;
         }

@@ -1,8 +1,8 @@
-//! How stages record their steps. For a request that is not traced, each call is one comparison, and no text
-//! is formatted.
+//! How stages record their steps. For a request that is not traced, a step is one comparison, and no text
+//! is formatted. Such a request only notes its user and its objects, in an [`Outline`].
 
 use super::record::Secrecy;
-use super::{Change, Note, ObjectRef, RecordedStep, Sensitivity, Trace, Verdict};
+use super::{Change, Note, ObjectRef, Outline, RecordedStep, Sensitivity, Trace, Verdict};
 use parking_lot::Mutex;
 use pintle_meta::{Status, Value};
 use std::fmt::Display;
@@ -16,7 +16,11 @@ const NOTES_MAX: usize = 40;
 
 /// Access to the trace of a request. The default records nothing.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Tracer<'a>(pub(crate) Option<&'a Mutex<Trace>>);
+pub struct Tracer<'a> {
+    pub(crate) trace: Option<&'a Mutex<Trace>>,
+    /// Used if there is no trace.
+    pub(crate) outline: Option<&'a Mutex<Outline>>,
+}
 
 /// Step in progress. It is recorded when it is dropped, so also if the request times out in it.
 #[derive(Debug)]
@@ -34,13 +38,13 @@ struct OpenStep<'a> {
 impl<'a> Tracer<'a> {
     /// Whether the request is traced.
     pub fn is_on(self) -> bool {
-        self.0.is_some()
+        self.trace.is_some()
     }
 
     /// Whether a further step would be recorded. If there is no room for it, the trace is marked as
     /// truncated.
     pub fn takes_steps(self) -> bool {
-        let Some(trace) = self.0 else { return false };
+        let Some(trace) = self.trace else { return false };
 
         let mut trace = trace.lock();
         let is_full = trace.is_full();
@@ -60,7 +64,7 @@ impl<'a> Tracer<'a> {
 
     /// Begins a step that only reports a fact.
     pub fn report(self, stage: &'static str, name: impl Display) -> Step<'a> {
-        let Some(trace) = self.0 else { return Step(None) };
+        let Some(trace) = self.trace else { return Step(None) };
         if !self.takes_steps() {
             return Step(None);
         }
@@ -73,47 +77,51 @@ impl<'a> Tracer<'a> {
 
     /// Calls `edit` if the request is traced.
     pub fn edit(self, edit: impl FnOnce(&mut Trace)) {
-        if let Some(trace) = self.0 {
+        if let Some(trace) = self.trace {
             edit(&mut trace.lock());
         }
     }
 
     /// Records the user as whom the request acts.
     pub fn acts_as(self, user: &str) {
-        self.edit(|trace| trace.user = bounded(&user, NAME_MAX));
+        let user = bounded(&user, NAME_MAX);
+        match (self.trace, self.outline) {
+            (Some(trace), _) => trace.lock().user = user,
+            (None, Some(outline)) => outline.lock().user = user,
+            (None, None) => {}
+        }
     }
 
     /// Records the object that the request writes.
-    pub fn writes(self, object: impl FnOnce() -> ObjectRef, subresource: &str) {
-        self.edit(|trace| {
-            let object = object();
-            let is_token_request = object.is_of("", "serviceaccounts") && subresource == "token";
+    pub fn writes(self, object: ObjectRef, subresource: &str) {
+        let is_token_request = object.is_of("", "serviceaccounts") && subresource == "token";
+        let secrecy = if is_token_request || object.is_of("authentication.k8s.io", "tokenreviews") {
+            Secrecy::Unknown
+        } else if object.is_of("", "secrets") {
+            Secrecy::Masked
+        } else {
+            Secrecy::Open
+        };
 
-            trace.secrecy = if is_token_request || object.is_of("authentication.k8s.io", "tokenreviews") {
-                Secrecy::Unknown
-            } else if object.is_of("", "secrets") {
-                Secrecy::Masked
-            } else {
-                Secrecy::Open
-            };
-            trace.add_source(object);
-        });
+        match (self.trace, self.outline) {
+            (Some(trace), _) => trace.lock().add_written(object, secrecy),
+            (None, Some(outline)) => outline.lock().written = Some((object, secrecy)),
+            (None, None) => {}
+        }
     }
 
-    /// Records another object that the following steps may quote.
+    /// Records another object that the following steps, and the error of the request, may quote.
     pub fn quotes(self, object: impl FnOnce() -> ObjectRef) {
-        self.edit(|trace| {
-            let object = object();
-            if object.is_of("", "secrets") {
-                trace.secrecy = Secrecy::Unknown;
-            }
-            trace.add_source(object);
-        });
+        match (self.trace, self.outline) {
+            (Some(trace), _) => trace.lock().add_quoted(object()),
+            (None, Some(outline)) => outline.lock().add_quoted(object()),
+            (None, None) => {}
+        }
     }
 
     /// Position after the steps so far, for [`rewind`](Self::rewind).
     pub fn position(self) -> usize {
-        self.0.map_or(0, |trace| trace.lock().steps.len())
+        self.trace.map_or(0, |trace| trace.lock().steps.len())
     }
 
     /// Forgets the steps after `position`, because they run again.

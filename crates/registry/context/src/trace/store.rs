@@ -1,7 +1,8 @@
-//! The traces of a server: those that clients have asked for, and samples of all requests while somebody
-//! looks at them.
+//! The traces of a server: those that clients have asked for, those of failed requests, and samples of all
+//! requests while somebody looks at them.
 
 use super::Trace;
+use super::failures::Failures;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -55,7 +56,7 @@ pub struct FinishedTrace {
     pub path: String,
     /// Options of the query that can't hold secrets.
     pub query: String,
-    /// Clock time at which the request arrived, in RFC 3339.
+    /// Clock time at which the request arrived, in RFC 3339. For an outline, that at which it failed.
     pub arrival: String,
     /// HTTP status code; 0 if the client has disconnected.
     pub code: u16,
@@ -72,6 +73,7 @@ struct State {
     last_id: u64,
     /// Apart from the samples, so that no other client can displace them.
     requested: Buffer,
+    failures: Failures,
     /// `None` while nobody looks.
     sampling: Option<Sampling>,
 }
@@ -122,21 +124,35 @@ impl Traces {
         Some(Purpose::Sampled(permit))
     }
 
-    /// Keeps a trace that has a purpose, and gives it its ID.
+    /// Keeps a trace that has a purpose or has failed, and gives it its ID.
     pub fn add(&self, mut finished: FinishedTrace) {
-        let Some(purpose) = finished.trace.purpose.take() else { return };
+        let purpose = finished.trace.purpose.take();
+        let has_failed = FinishedTrace::is_failure(finished.code);
+        if purpose.is_none() && !has_failed {
+            return;
+        }
 
         let mut state = self.state.lock();
         state.last_id += 1;
         finished.id = state.last_id;
 
         let finished = Arc::new(finished);
-        if matches!(purpose, Purpose::Requested) {
+        if has_failed {
+            state.failures.add(Arc::clone(&finished));
+        }
+        if matches!(purpose, Some(Purpose::Requested)) {
             state.requested.add(Arc::clone(&finished));
         }
-        if let Some(sampling) = &mut state.sampling {
+        if purpose.is_some()
+            && let Some(sampling) = &mut state.sampling
+        {
             sampling.samples.add(finished);
         }
+    }
+
+    /// Returns the last failed requests, the newest first.
+    pub fn failures(&self) -> Vec<Arc<FinishedTrace>> {
+        self.state.lock().failures.list()
     }
 
     /// Returns the last samples, the newest first, and samples the next requests.
@@ -153,11 +169,12 @@ impl Traces {
         sampling.samples.traces.iter().take(LISTED_MAX).cloned().collect()
     }
 
-    /// The newest trace that meets a condition. Requested ones come before samples.
+    /// The newest trace that meets a condition. Requested ones come before samples, and those before failures.
     pub fn find(&self, is_wanted: impl Fn(&FinishedTrace) -> bool) -> Option<Arc<FinishedTrace>> {
         let state = self.state.lock();
         let samples = state.sampling.iter().flat_map(|sampling| &sampling.samples.traces);
-        state.requested.traces.iter().chain(samples).find(|trace| is_wanted(trace)).cloned()
+        let found = state.requested.traces.iter().chain(samples).find(|trace| is_wanted(trace)).cloned();
+        found.or_else(|| state.failures.list().into_iter().find(|trace| is_wanted(trace)))
     }
 }
 
@@ -194,7 +211,12 @@ impl Buffer {
 }
 
 impl FinishedTrace {
-    fn size(&self) -> usize {
+    /// Whether a request with this [`code`](Self::code) has failed.
+    pub fn is_failure(code: u16) -> bool {
+        code == 0 || code >= 400
+    }
+
+    pub(super) fn size(&self) -> usize {
         let texts = self.audit_id.len() + self.method.len() + self.path.len() + self.query.len();
         size_of::<FinishedTrace>() + texts + size_of_val(&self.stages[..]) + self.trace.size()
     }

@@ -1,5 +1,6 @@
 //! Tests of what is recorded, and of its limits.
 
+use super::failures::FAILURES_MAX;
 use super::store::{BUFFER_MAX, USER_RATE_MAX};
 use super::*;
 use crate::Stages;
@@ -19,7 +20,7 @@ fn object(group: &str, resource: &str) -> ObjectRef {
 fn traced(group: &str, resource: &str, subresource: &str, record: impl FnOnce(Tracer<'_>)) -> Trace {
     let stages = Stages::default();
     stages.start_trace();
-    stages.tracer().writes(|| object(group, resource), subresource);
+    stages.tracer().writes(object(group, resource), subresource);
     record(stages.tracer());
     stages.take_trace().unwrap()
 }
@@ -70,7 +71,6 @@ fn request_without_a_trace_formats_nothing() {
 
     let stages = Stages::default();
     stages.tracer().step("validation", Never).fault(Verdict::Rejected, Never);
-    stages.tracer().writes(|| unreachable!("the request is not traced"), "");
     assert!(stages.take_trace().is_none());
 }
 
@@ -204,6 +204,56 @@ async fn samples_displace_only_older_samples() {
     }
     assert!(traces.find(|trace| trace.audit_id == "oldest").is_none());
     assert!(traces.find(|trace| trace.audit_id == "requested").is_some());
+}
+
+#[test]
+fn outline_hides_what_a_trace_hides() {
+    let many: Vec<String> = (0..40).map(|number| format!("kind{number}")).collect();
+    let many: Vec<&str> = many.iter().map(String::as_str).collect();
+
+    for (written, quoted, is_shown) in [
+        ("pods", &["configmaps"][..], true),
+        ("secrets", &[], false),
+        ("pods", &["configmaps", "secrets"], false),
+        ("pods", &many, false),
+    ] {
+        let stages = Stages::default();
+        stages.tracer().writes(object("", written), "");
+        for resource in quoted {
+            stages.tracer().quotes(|| object("", resource));
+        }
+
+        let outlined = stages.outlined();
+        outlined.tracer().report("response", "422").note(Sensitivity::Values, "hunter2");
+        let trace = outlined.take_trace().unwrap();
+        assert_eq!(texts(&trace).contains("hunter2"), is_shown, "{written} {quoted:?}");
+        assert!(!is_shown || trace.sources == [object("", "pods"), object("", "configmaps")]);
+    }
+}
+
+#[test]
+fn floods_displace_no_rare_failure() {
+    let traces = Traces::default();
+    let fail = |code, user: &str| {
+        let mut failure = finished(user, None, Trace::default());
+        failure.code = code;
+        user.clone_into(&mut failure.trace.user);
+        traces.add(failure);
+    };
+
+    fail(200, "content");
+    fail(422, "jane");
+    fail(403, "joe");
+    for number in 0..1000 {
+        fail(403, "flood");
+        fail(404, &format!("node-{number}"));
+    }
+
+    assert_eq!(traces.failures().len(), FAILURES_MAX);
+    assert_eq!(traces.failures()[0].audit_id, "node-999");
+    for (user, is_kept) in [("content", false), ("jane", true), ("joe", true), ("node-0", false)] {
+        assert_eq!(traces.find(|trace| trace.audit_id == user).is_some(), is_kept, "{user}");
+    }
 }
 
 #[test]

@@ -271,7 +271,10 @@ async fn handle(
             let span = handler_span(&authorized.received);
             pin!(route::route(server, authorized, warnings)).instrument(span).await
         }
-        Err(Unauthorized::Status(status)) => Err(status),
+        Err(Unauthorized::Status(status)) => {
+            stages.mark_forbidden();
+            Err(status)
+        }
         Err(Unauthorized::Error(error)) => {
             if is_line_due!(()) {
                 tracing::warn!(%error, path = head.uri.path(), "authorization failed; responding with 500");

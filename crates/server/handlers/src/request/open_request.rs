@@ -131,7 +131,7 @@ impl OpenRequest {
     }
 
     fn end_traces(&mut self, server: &Server, response: &Response) {
-        self.traced.responded(response);
+        self.traced.responded(&self.audit_id, response);
         self.trace.responded(
             &self.head,
             &self.audit_id,

@@ -1,11 +1,14 @@
 //! Start and end of the trace of a request. A request is traced if its client asks for that and may read
-//! traces, or as a sample while somebody looks at the recent requests. Nothing here changes a response.
+//! traces, or as a sample while somebody looks at the recent requests. Any other request that fails gets an
+//! outline: a trace with only its outcome. Nothing here changes a response.
 
+use super::measure::request_info;
 use crate::server::Server;
+use http::request::Parts;
 use pintle_auth::{Attributes, Authenticated};
 use pintle_context::{
-    FinishedTrace, ObjectRef, Purpose, Query, Received, RequestInfo, Sensitivity, Stages, Step, TRACE_PATH,
-    Tracer, Verdict, Warnings, is_polled_by_page,
+    FinishedTrace, MeasuredRequest, ObjectRef, Purpose, Query, Received, RequestInfo, Sensitivity, Stages,
+    Step, TRACE_PATH, Tracer, Verdict, Warnings, is_polled_by_page,
 };
 use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_identity::User;
@@ -16,28 +19,30 @@ use pintle_storage::trace::shorten;
 use pintle_transport::Response;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Header with which a client asks for a trace.
 const HEADER: http::HeaderName = http::HeaderName::from_static("pintle-trace");
 /// Shortest wait that is reported. A request that gets its seat at once also has a few microseconds.
 const QUEUED_MIN: Duration = Duration::from_millis(1);
 
-/// Trace of a running request, if it has one. It is stored on drop, so also if the client disconnects.
-pub(super) struct TracedRequest(Option<Box<Running>>);
+/// Trace of a running request; `None` after its end. It is stored on drop, so also if the client disconnects.
+pub(super) struct TracedRequest(Option<Running>);
 
 struct Running {
     server: Arc<Server>,
+    head: Arc<Parts>,
     stages: Arc<Stages>,
     usage: Arc<RequestUsage>,
+    measured: Arc<MeasuredRequest>,
     warnings: Arc<Warnings>,
+    /// `None` if no trace was started, so that such a request allocates nothing.
+    start: Option<Box<TraceStart>>,
+}
+
+/// What is only known at the start of a request.
+struct TraceStart {
     audit_id: String,
-    method: String,
-    path: String,
-    query: String,
     arrival: String,
-    has_subresource: bool,
-    started: Instant,
     /// Audit level if authentication fails.
     audit_level: Option<&'static str>,
 }
@@ -51,33 +56,30 @@ impl TracedRequest {
     ) -> TracedRequest {
         let may_be_sampled =
             server.monitoring.traces.is_sampling() && !is_polled_by_page(&received.info.path);
-        if !may_be_sampled && !received.head.headers.contains_key(HEADER) {
-            return TracedRequest(None);
-        }
+        let start = (may_be_sampled || received.head.headers.contains_key(HEADER)).then(|| {
+            received.stages.start_trace();
+            Box::new(TraceStart {
+                audit_id: shorten(&received.audit_id).to_owned(),
+                arrival: Sources.timestamp(),
+                audit_level: server.access.audit.level(received, None),
+            })
+        });
 
-        received.stages.start_trace();
-        received.stages.tracer().edit(|trace| trace.target = ObjectRef::named_by(&received.info));
-
-        TracedRequest(Some(Box::new(Running {
+        TracedRequest(Some(Running {
             server: Arc::clone(server),
+            head: Arc::clone(&received.head),
             stages: Arc::clone(&received.stages),
             usage: Arc::clone(&received.usage),
+            measured: Arc::clone(&received.measured),
             warnings: Arc::clone(warnings),
-            audit_id: shorten(&received.audit_id).to_owned(),
-            method: shorten(received.head.method.as_str()).to_owned(),
-            path: shorten(received.info.path_for_logs()).to_owned(),
-            query: summarize_query(&received.info, &received.query),
-            arrival: Sources.timestamp(),
-            has_subresource: !received.info.subresource.is_empty(),
-            started: received.measured.arrived,
-            audit_level: server.access.audit.level(received, None),
-        })))
+            start,
+        }))
     }
 
     /// Ends the trace with the head of the response.
-    pub(super) fn responded(&mut self, response: &Response) {
+    pub(super) fn responded(&mut self, audit_id: &str, response: &Response) {
         if let Some(running) = self.0.take() {
-            running.finish(Some(response));
+            running.finish(audit_id, Some(response));
         }
     }
 }
@@ -85,7 +87,7 @@ impl TracedRequest {
 impl Drop for TracedRequest {
     fn drop(&mut self) {
         if let Some(running) = self.0.take() {
-            running.finish(None);
+            running.finish(running.start.as_ref().map_or("", |start| &start.audit_id), None);
         }
     }
 }
@@ -122,47 +124,66 @@ async fn may_read_traces(server: &Server, user: &User) -> bool {
 
 impl Running {
     /// `response` is `None` if the client has disconnected.
-    fn finish(self, response: Option<&Response>) {
-        let time = self.started.elapsed();
-        let tracer = self.stages.tracer();
+    fn finish(&self, audit_id: &str, response: Option<&Response>) {
+        let code = response.map_or(0, |response| response.status().as_u16());
+        let is_traced = self.stages.tracer().is_on();
+        if !is_traced && (!FinishedTrace::is_failure(code) || is_polled_by_page(self.head.uri.path())) {
+            return;
+        }
 
+        let time = self.measured.arrived.elapsed();
+        // Both were parsed when the request arrived.
+        let (Some(info), Some(query)) = (request_info(&self.head), self.head.extensions.get()) else {
+            return;
+        };
+
+        let stages = if is_traced { &*self.stages } else { &self.stages.outlined() };
+        let tracer = stages.tracer();
         let mut has_no_user = false;
         let mut has_object = false;
         tracer.edit(|trace| {
             trace.has_ended = true;
+            trace.target = ObjectRef::named_by(&info);
             has_no_user = trace.purpose.is_none();
             has_object = trace.has_object();
+
+            if trace.user.is_empty() {
+                trace.user = self.measured.user.get().cloned().unwrap_or_default();
+            }
         });
-        if has_no_user {
+        if is_traced && has_no_user {
             let purpose = self.server.monitoring.traces.sample("");
             tracer.edit(|trace| trace.purpose = purpose);
-            report_audit_level(tracer, self.audit_level);
+            report_audit_level(tracer, self.start.as_ref().and_then(|start| start.audit_level));
         }
 
-        self.report_flow();
+        self.report_flow(tracer);
         if let Some(status) = response.and_then(|response| response.extensions().get::<Status>()) {
-            report_rejection(&self.stages, status);
+            if is_traced {
+                report_rejection(stages, status);
+            } else if self.stages.is_forbidden() {
+                rejected(tracer, "authorization", "authorizers").note(Sensitivity::None, &status.message);
+            }
         }
-        self.report_response(response, has_object);
+        self.report_response(tracer, response, &info, has_object);
 
-        let Some(trace) = self.stages.take_trace() else { return };
+        let Some(trace) = stages.take_trace() else { return };
         self.server.monitoring.traces.add(FinishedTrace {
             id: 0,
-            audit_id: self.audit_id,
-            method: self.method,
-            path: self.path,
-            query: self.query,
-            arrival: self.arrival,
-            code: response.map_or(0, |response| response.status().as_u16()),
+            audit_id: shorten(audit_id).to_owned(),
+            method: shorten(self.head.method.as_str()).to_owned(),
+            path: shorten(info.path_for_logs()).to_owned(),
+            query: summarize_query(&info, query),
+            arrival: self.start.as_ref().map_or_else(|| Sources.timestamp(), |start| start.arrival.clone()),
+            code,
             time,
-            stages: self.stages.times(),
+            stages: stages.times(),
             trace,
         });
     }
 
-    fn report_flow(&self) {
+    fn report_flow(&self, tracer: Tracer<'_>) {
         let Some(flow) = self.usage.flow.get() else { return };
-        let tracer = self.stages.tracer();
 
         let mut step = if self.server.flows.priority.has_levels() {
             let mut step = tracer.report("flow control", format_args!("FlowSchema {}", flow.schema));
@@ -188,8 +209,13 @@ impl Running {
         }
     }
 
-    fn report_response(&self, response: Option<&Response>, has_object: bool) {
-        let tracer = self.stages.tracer();
+    fn report_response(
+        &self,
+        tracer: Tracer<'_>,
+        response: Option<&Response>,
+        info: &RequestInfo,
+        has_object: bool,
+    ) {
         let Some(response) = response else {
             tracer.report("response", "none: the client has disconnected");
             return;
@@ -203,7 +229,7 @@ impl Running {
             // Other errors may quote the query, and so may the admission of exec. A 403 for impersonation may
             // quote an extra, and has a step of its own, like one for authorization.
             let quotes_nothing =
-                !has_object && !self.has_subresource && matches!(code, 404 | 410 | 429 | 504);
+                !has_object && info.subresource.is_empty() && matches!(code, 404 | 410 | 429 | 504);
             if quotes_nothing {
                 step.note(Sensitivity::None, &status.message);
             } else if has_object || !matches!(code, 401 | 403) {
@@ -253,7 +279,7 @@ fn report_rejection(stages: &Stages, status: &Status) {
             rejected(tracer, "storage", "create: the key exists");
         }
         Reason::NotFound if names_object => {
-            let stage = if has_run("cacher.Get") { "cacher.Get" } else { "storage" };
+            let stage = if has_run("read") { "read" } else { "storage" };
             rejected(tracer, stage, "read: the key does not exist");
         }
         Reason::NotFound | Reason::MethodNotAllowed if status.details.is_some() && is_before_admission => {

@@ -45,7 +45,7 @@ pub(super) async fn get(
     };
 
     let key = view.key(endpoint.namespace_of(info), &info.name);
-    let found = request.received.stages.run("cacher.Get", view.get(&key, freshness)).await;
+    let found = request.received.stages.run_as("read", "cacher.Get", view.get(&key, freshness)).await;
     let found = found.map_err(cache_status)?;
     let Some(mut entry) = found.entry else {
         return Err(Status::not_found(&endpoint.group_resource(), &info.name));

@@ -39,7 +39,7 @@ pub(super) async fn list(
         let objects = list_query.read().await?;
         list_query.page(objects).await
     };
-    let page = stages.run("cacher.GetList", read_page).await?;
+    let page = stages.run_as("read", "cacher.GetList", read_page).await?;
     stages.run("SerializeObject", encoder.list(page)).await
 }
 

@@ -1,7 +1,7 @@
 //! `/debug/trace`: the traces of requests, for `pintle trace` and the Requests page.
 //!
-//! Without a query it lists the last ones, and makes the server sample further requests. `?id=` or
-//! `?auditID=` returns one with its steps, as far as the viewer may read the objects that they quote.
+//! Without a query it lists the last ones and the last failures, and makes the server sample further requests.
+//! `?id=` or `?auditID=` returns one with its steps, as far as the viewer may read the objects that they quote.
 
 use super::{hidden_names, only_get};
 use crate::server::Server;
@@ -53,11 +53,9 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         (Some(id), _) => server.monitoring.traces.find(|trace| u64::try_from(id) == Ok(trace.id)),
         (None, Some(audit_id)) => server.monitoring.traces.find(|trace| trace.audit_id == audit_id),
         (None, None) => {
-            let mut traces = Vec::new();
-            for finished in server.monitoring.traces.list() {
-                traces.push(Value::Map(summary(&server, &request.user, &finished).await));
-            }
-            return Ok(json(&Value::from([("traces", traces.into_iter().collect())])));
+            let traces = summaries(&server, &request.user, server.monitoring.traces.list()).await;
+            let failures = summaries(&server, &request.user, server.monitoring.traces.failures()).await;
+            return Ok(json(&Value::from([("traces", traces), ("failures", failures)])));
         }
     };
 
@@ -67,12 +65,21 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let mut document = summary(&server, &request.user, &finished).await;
     document.insert("truncated", finished.trace.is_truncated);
+    document.insert("outline", finished.trace.is_outline);
     document.insert("stages", stages(&finished, &viewer));
     Ok(json(&Value::Map(document)))
 }
 
 fn json(document: &Value) -> Response {
     response::bytes(200, "application/json", to_json(document))
+}
+
+async fn summaries(server: &Server, viewer: &User, traces: Vec<Arc<FinishedTrace>>) -> Value {
+    let mut summaries = Vec::new();
+    for finished in traces {
+        summaries.push(Value::Map(summary(server, viewer, &finished).await));
+    }
+    summaries.into_iter().collect()
 }
 
 /// A request without its steps.

@@ -1,4 +1,4 @@
-//! Steps of a write in the trace of its request. Each function returns at once if the request is not traced.
+//! Steps of a write in the trace of its request. If it is not traced, only its objects are recorded.
 
 use super::WriteContext;
 use crate::request::write::scale;
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Records the object that the request writes. That of a create has no name yet.
 pub(crate) fn begin(ctx: &WriteContext) {
-    let object = || ObjectRef {
+    let object = ObjectRef {
         resource: ctx.group_resource(),
         namespace: ctx.namespace.clone(),
         name: ctx.name.clone(),
