@@ -5,13 +5,21 @@ use pintle_testkit::eventually;
 use pintle_tests::{Directory, program};
 use serde_json::{Value as Json, json};
 use std::process::Stdio;
+use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio_tungstenite::WebSocketStream;
 
 const PROGRAM: &str = "chromium";
 
-/// Browser with one page; killed on drop.
+/// Time limit for work that grows with the size of a cluster.
+const LARGE_WORK_MAX: Duration = Duration::from_secs(900);
+
+/// One page of a browser.
+#[derive(Clone)]
+pub(crate) struct Tab(Json);
+
+/// Browser whose methods act on its current tab; killed on drop.
 pub(crate) struct Browser {
     socket: WebSocketStream<TcpStream>,
     session: Json,
@@ -67,12 +75,38 @@ impl Browser {
             _profile: profile,
         };
 
-        let target = browser.call("Target.createTarget", json!({"url": url})).await;
-        let attach = json!({"targetId": target["targetId"], "flatten": true});
-        let mut attached = browser.call("Target.attachToTarget", attach).await;
-        browser.session = attached["sessionId"].take();
-        browser.call("Runtime.enable", json!({})).await;
+        browser.open_tab(url).await;
         Some(browser)
+    }
+
+    /// Opens a tab that becomes the current one. It has a window of its own, so the others stay visible.
+    pub(crate) async fn open_tab(&mut self, url: &str) -> Tab {
+        self.session = Json::Null;
+        let target = self.call("Target.createTarget", json!({"url": url, "newWindow": true})).await;
+        let attach = json!({"targetId": target["targetId"], "flatten": true});
+        self.session = self.call("Target.attachToTarget", attach).await["sessionId"].take();
+
+        self.call("Runtime.enable", json!({})).await;
+        Tab(self.session.clone())
+    }
+
+    pub(crate) fn switch_to(&mut self, tab: &Tab) {
+        self.session = tab.0.clone();
+    }
+
+    pub(crate) async fn set_time_zone(&mut self, zone: &str) {
+        self.call("Emulation.setTimezoneOverride", json!({"timezoneId": zone})).await;
+    }
+
+    /// Like `until`, for a page that has to read a large cluster.
+    pub(crate) async fn until_read(&mut self, expression: &str) {
+        eventually!(
+            within = LARGE_WORK_MAX,
+            self.evaluate(expression).await == true,
+            "{expression}\n{}",
+            self.evaluate("document.body.innerText").await
+        )
+        .await;
     }
 
     /// Waits until a JavaScript expression is true.

@@ -1,5 +1,7 @@
 //! The page `/ui`: who may see what, and its use in a browser, on a laptop and on a phone.
 
+mod large_cluster;
+mod tabs;
 mod timeline;
 
 use super::browser::Browser;
@@ -7,6 +9,7 @@ use pintle_tests::{Cluster, Directory, Identity, Protocol, Reply, Server, reques
 use serde_json::json;
 use std::sync::Arc;
 
+const BACKSPACE: (&str, u8) = ("Backspace", 8);
 const TAB: (&str, u8) = ("Tab", 9);
 const ENTER: (&str, u8) = ("Enter", 13);
 const DOWN: (&str, u8) = ("ArrowDown", 40);
@@ -35,6 +38,17 @@ async fn click(browser: &mut Browser, selector: &str, text: &str) {
     let found = find(selector, text);
     browser.until(&format!("{found} != null")).await;
     browser.evaluate(&format!("{found}.click()")).await;
+}
+
+/// Types in place of the text of a field.
+async fn fill(browser: &mut Browser, selector: &str, text: &str) {
+    browser
+        .evaluate(&format!(
+            "{{ const field = document.querySelector({selector:?}); field.focus(); field.select() }}"
+        ))
+        .await;
+    browser.press(BACKSPACE).await;
+    browser.write(text).await;
 }
 
 /// Each request has a new connection, because the server closes one that is idle while the browser works.
@@ -116,6 +130,7 @@ async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     rejected_request_has_its_details(&mut browser, &server).await;
     top_has_clients_and_storage(&mut browser, &server).await;
     nothing_is_cut_off(&mut browser, &server).await;
+    pane_starts_at_the_top_of_each_object(&mut browser).await;
     timeline::command_undoes_the_selection(&mut browser, &server).await;
     link_reveals_its_row_and_reaches_no_subresource(&mut browser).await;
     table_follows_its_crd(&mut browser, &server).await;
@@ -278,6 +293,22 @@ async fn top_has_clients_and_storage(browser: &mut Browser, server: &Server) {
     browser.evaluate("location.hash = 'storage'").await;
     browser.until(&shows("members", "leader")).await;
     browser.until(&shows("watchers", "configmaps")).await;
+
+    let last_change = |resource| format!("{}.lastChild.textContent", find("#watchers tr", resource));
+    browser.until(&format!("{} > 0", last_change("configmaps"))).await;
+    browser.until(&format!("{} === ''", last_change("mutatingwebhookconfigurations"))).await;
+}
+
+async fn pane_starts_at_the_top_of_each_object(browser: &mut Browser) {
+    let pane = "document.getElementById('object')";
+    for role in ["system:node", "system:kube-scheduler"] {
+        let link = format!("objects?resource=clusterroles.rbac.authorization.k8s.io&object={role}");
+        browser.evaluate(&format!("location.hash = '{link}'")).await;
+        browser.until(&shows("object-title", &format!("ClusterRole {role}"))).await;
+
+        assert_eq!(browser.evaluate(&format!("{pane}.scrollTop")).await, 0);
+        browser.until(&format!("{pane}.scrollTop = 300; {pane}.scrollTop == 300")).await;
+    }
 }
 
 async fn nothing_is_cut_off(browser: &mut Browser, server: &Server) {
@@ -345,9 +376,9 @@ async fn table_follows_its_crd(browser: &mut Browser, server: &Server) {
     browser.until(&shows("objects-note", "No objects")).await;
 
     let soup = r#"{"apiVersion":"example.com/v1","kind":"Soup","metadata":{"name":"pea"},
-        "title":"Green","peas":9007199254740993,"note":"a\u202eb"}"#;
+        "title":"Gr\u202eeen","peas":9007199254740993,"note":"a\u202eb"}"#;
     assert_eq!(send(server, "POST", "/apis/example.com/v1/soups", soup).await.status, 201);
-    browser.until(&shows("objects", "Green\t9007199254740993")).await;
+    browser.until(&shows("objects", "Gr\\u202eeen\t9007199254740993")).await;
 
     browser.evaluate("document.getElementById('objects-region').focus()").await;
     browser.press(DOWN).await;

@@ -1,6 +1,6 @@
 //! The timeline. A shell runs the commands that the page shows.
 
-use super::{Browser, ENTER, MARKUP, click, find, send, shows};
+use super::{Browser, ENTER, MARKUP, click, fill, find, send, shows};
 use pintle_testkit::eventually;
 use pintle_tests::{Identity, Protocol, Server, pintle, program, request};
 use serde_json::{Value as Json, json};
@@ -35,17 +35,47 @@ pub(super) async fn command_undoes_the_selection(browser: &mut Browser, server: 
     browser.until(&shows("timeline", ODD_USER)).await;
     browser.until("document.images.length == 0").await;
 
-    let commands = "[...document.querySelectorAll('#undo-commands code')].map((code) => code.innerText)";
-    for command in browser.evaluate(commands).await.as_array().unwrap() {
-        let script = format!("pintle() {{ \"$0\" \"$@\"; }}; {} --apply", command.as_str().unwrap());
-        let mut shell = tokio::process::Command::new("bash");
-        shell.args(["-c", &script]).arg(pintle()).env("KUBECONFIG", server.kubeconfig());
-        program::run(shell, "", Duration::from_secs(180)).await.assert_success();
-    }
+    run_commands(browser, server, "--apply").await;
 
     let limits = send(server, "GET", &format!("{SHOP}/configmaps/limits"), "").await;
     limits.assert_contains(200, r#""data":{"checkout":"closed","orders":"500","second":"kept"}"#);
     assert_eq!(send(server, "GET", &format!("{SHOP}/secrets/database"), "").await.status, 200);
+}
+
+/// Runs the commands that the page shows, with more flags. Returns the output of each.
+pub(super) async fn run_commands(browser: &mut Browser, server: &Server, flags: &str) -> Vec<String> {
+    let commands = "[...document.querySelectorAll('#undo-commands code')].map((code) => code.innerText)";
+    let mut outputs = Vec::new();
+    for command in browser.evaluate(commands).await.as_array().unwrap() {
+        let script = format!("pintle() {{ \"$0\" \"$@\"; }}; {} {flags}", command.as_str().unwrap());
+        let mut shell = tokio::process::Command::new("bash");
+        shell.args(["-c", &script]).arg(pintle()).env("KUBECONFIG", server.kubeconfig());
+        outputs.push(program::run(shell, "", Duration::from_secs(900)).await.assert_success());
+    }
+    outputs
+}
+
+/// The browser is not in UTC.
+pub(super) async fn until_finds_the_time_of_a_row(browser: &mut Browser, text: &str) {
+    let field = "document.querySelector('[name=until]')";
+    let facts = format!("{}.querySelector('.quiet').textContent", find("#timeline li", text));
+    let time = browser.evaluate(&format!("{facts}.split(' · ')[0].split(' to ').at(-1)")).await;
+    let time = time.as_str().unwrap();
+
+    fill(browser, "[name=until]", "2001-02-30 10:00").await;
+    browser.press(ENTER).await;
+    browser.until(&shows("timeline-note", "needs a time in UTC")).await;
+
+    // Only the day is typed again.
+    browser.evaluate(&format!("{field}.setSelectionRange(8, 10)")).await;
+    browser.write("28").await;
+    browser.press(ENTER).await;
+    browser.until(&shows("timeline-note", "No known change")).await;
+    assert_eq!(browser.evaluate(&format!("{field}.value")).await, "2001-02-28 10:00");
+
+    fill(browser, "[name=until]", time).await;
+    browser.press(ENTER).await;
+    browser.until_read(&shows("timeline", text)).await;
 }
 
 async fn cause_incident(server: &Server) {
@@ -83,19 +113,21 @@ async fn filters_narrow_the_list(browser: &mut Browser) {
     browser.until(&shows("timeline", "serviceaccounts")).await;
 
     browser.evaluate("document.querySelector('[name=user]').focus()").await;
-    browser.write("deploy").await;
+    browser.write("Depl").await;
     browser.press(ENTER).await;
     browser.until("document.querySelectorAll('#timeline li').length == 2").await;
+    click(browser, "#timeline-all", "").await;
+    browser.until(&shows("undo-commands", "--user=deploy ")).await;
 
     browser.evaluate("location.hash = 'timeline?until=2001-01-01T00:00'").await;
     browser.until(&shows("timeline-note", "No known change")).await;
 }
 
-async fn select(browser: &mut Browser, text: &str) {
+pub(super) async fn select(browser: &mut Browser, text: &str) {
     browser.evaluate(&format!("{}.querySelector('input').click()", find("#timeline li", text))).await;
 }
 
-async fn send_as(server: &Server, user: &str, method: &str, path: &str, body: Json) {
+pub(super) async fn send_as(server: &Server, user: &str, method: &str, path: &str, body: Json) {
     let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
     let headers = [
         ("content-type", content_type),

@@ -113,6 +113,13 @@ impl ResourceView {
         })
     }
 
+    /// Revision of the newest event that the cache keeps; `None` if no object has changed since they were loaded.
+    pub fn newest_kept_event(&self) -> Option<Revision> {
+        self.resource.read(|state| {
+            state.ring.newest_first(state.applied, Revision::ZERO).next().map(|change| change.revision)
+        })
+    }
+
     /// Sizes and counts for metrics.
     pub fn stats(&self) -> ResourceStats {
         self.resource.stats()

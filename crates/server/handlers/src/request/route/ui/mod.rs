@@ -36,6 +36,7 @@ const STYLE: &str = concat!(
 const SCRIPT: &str = concat!(
     include_str!("common/dom.js"),
     include_str!("common/format.js"),
+    include_str!("common/token.js"),
     include_str!("common/api.js"),
     include_str!("common/address.js"),
     include_str!("common/resources.js"),
@@ -45,11 +46,15 @@ const SCRIPT: &str = concat!(
     include_str!("objects/load.js"),
     include_str!("objects/history.js"),
     include_str!("objects/pane.js"),
+    include_str!("objects/list.js"),
     include_str!("objects/table.js"),
     include_str!("objects/resource-list.js"),
     include_str!("objects/view.js"),
+    include_str!("timeline/entries.js"),
     include_str!("timeline/load.js"),
     include_str!("timeline/commands.js"),
+    include_str!("timeline/filter.js"),
+    include_str!("timeline/items.js"),
     include_str!("timeline/view.js"),
     include_str!("requests/recent.js"),
     include_str!("requests/stages.js"),
@@ -138,7 +143,7 @@ fn resources(server: &Server, served: &ServedResources) -> Value {
             ("namespaced", (resource.scope == Scope::Namespaced).into()),
             ("objects", if view.is_cached() { number(view.stats().objects) } else { Value::Null }),
             ("watchers", number(view.watchers())),
-            ("revision", number(view.last_change().get())),
+            ("revision", view.newest_kept_event().map_or(Value::Null, |revision| number(revision.get()))),
         ])
     });
     described.collect()

@@ -3,15 +3,6 @@
 // A paused server keeps its connections open, so no request fails.
 const SLOW_REFRESH_MS = 5000;
 
-// A token in the address is moved out of it, and so out of the history.
-function takeToken() {
-  const token = new URLSearchParams(location.hash.slice(1)).get("token");
-  if (token) {
-    sessionStorage.setItem("token", token);
-    history.replaceState(null, "", location.pathname);
-  }
-}
-
 function showView() {
   takeToken();
 
@@ -41,6 +32,16 @@ function explainFailure(error) {
 
 function reportSlowRefresh() {
   byId("problem").textContent = "The server does not respond. What you see may be out of date.";
+}
+
+takeToken();
+// The plain HTTP of `kubectl proxy` needs no token.
+if (location.protocol === "https:" && !sessionStorage.getItem("token")) {
+  const answered = askForToken();
+  const isLate = await Promise.race([answered.then(() => false), sleep(TOKEN_WAIT_MS).then(() => true)]);
+  if (isLate) {
+    answered.then(showView);
+  }
 }
 
 addEventListener("hashchange", showView);

@@ -16,13 +16,14 @@ function parametersInAddress() {
   return new URLSearchParams(query);
 }
 
-// `namespace` is the filter of the list, and `object` the key of the object in the pane.
+// `namespace` and `name` are the filters of the list, and `object` the key of the object in the pane.
 function selectionInAddress() {
   const parameters = parametersInAddress();
 
   return {
     resource: parameters.get("resource") ?? "namespaces",
     namespace: parameters.get("namespace") ?? "",
+    name: parameters.get("name") ?? "",
     object: parameters.get("object") ?? "",
   };
 }

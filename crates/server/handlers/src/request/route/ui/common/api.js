@@ -33,7 +33,12 @@ async function get(path, { accept = "application/json", signal } = {}) {
 
 async function getJson(path, options) {
   const response = await get(path, options);
-  return JSON.parse(await response.text(), keepLargeInteger);
+  return parseJson(await response.text());
+}
+
+// A reviver makes parsing many times slower, and few responses need it.
+function parseJson(text) {
+  return JSON.parse(text, /[:,[]\s*-?\d{16}/.test(text) ? keepLargeInteger : undefined);
 }
 
 // A number of JavaScript would round an int64.
@@ -54,7 +59,7 @@ async function* watchEvents(path, options) {
     const lines = (incomplete + chunk.value).split("\n");
     incomplete = lines.pop();
     for (const line of lines.filter(Boolean)) {
-      yield JSON.parse(line, keepLargeInteger);
+      yield parseJson(line);
     }
   }
 }

@@ -1,4 +1,4 @@
-// Builds elements. Text from the server only ever becomes text nodes.
+// Builds elements. Text from the server only ever becomes text nodes, and is made printable.
 
 /**
  * The type of the element is only in the HTML.
@@ -13,7 +13,7 @@ function element(tag, properties, ...children) {
   Object.assign(created, properties);
 
   for (const child of children) {
-    created.append(child ?? "");
+    created.append(typeof child === "string" ? printable(child) : (child ?? ""));
   }
   return created;
 }

@@ -10,8 +10,19 @@ function objectKey({ namespace, name }) {
   return namespace ? `${namespace}/${name}` : name;
 }
 
+// All times are in UTC, so that one view finds what another one shows.
+function formatTime(millis) {
+  return new Date(millis).toISOString().replace("T", " ").replace("Z", " UTC");
+}
+
+// Has the day only if that is not today.
 function formatClock(date) {
-  return date.toLocaleTimeString([], { hourCycle: "h23" });
+  const [day, clock] = date.toISOString().split(/[T.]/);
+  return new Date().toISOString().startsWith(day) ? clock : `${day} ${clock}`;
+}
+
+function formatCount(count) {
+  return count.toLocaleString("en");
 }
 
 // Empty for a step that only reports a fact, and so has no time.

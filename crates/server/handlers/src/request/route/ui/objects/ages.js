@@ -17,24 +17,24 @@ const AGE_FORMATS = [
 ];
 
 // The parts of a cell's text, with an element in place of its age. Null if it has none.
-function withAdvancingAge(column, text) {
+function withAdvancingAge(column, text, received) {
   // As in "2 (5m ago)".
   if (column.name === "Restarts") {
     const match = /^(\d+ \()((?:\d+[smhdy])+)( ago\))$/.exec(text);
     if (!match) return null;
 
     const [, before, age, after] = match;
-    return [before, advancingAge(age), after];
+    return [before, advancingAge(age, received), after];
   }
 
   const isAgeColumn = column.type === "date" || AGE_COLUMNS.includes(column.name);
-  return isAgeColumn && /^(\d+[smhdy])+$/.test(text) ? [advancingAge(text)] : null;
+  return isAgeColumn && /^(\d+[smhdy])+$/.test(text) ? [advancingAge(text, received)] : null;
 }
 
 // It counts on from the server's text, so the browser's clock need not agree with the server's.
-function advancingAge(text) {
+function advancingAge(text, received) {
   const age = element("span", {}, text);
-  age.dataset.since = Date.now() - 1000 * parseAge(text);
+  age.dataset.since = received - 1000 * parseAge(text);
   return age;
 }
 

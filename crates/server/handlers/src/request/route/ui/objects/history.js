@@ -43,7 +43,7 @@ async function loadHistory({ resource, selection }) {
 }
 
 function historyItem(change) {
-  const managers = change.managers.length > 0 ? ` by ${printable(change.managers.join(", "))}` : "";
+  const managers = change.managers.length > 0 ? ` by ${change.managers.join(", ")}` : "";
   const facts = element("span", { className: "quiet" }, ` · ${historyTime(change)} · revision ${change.revision}`);
   const title = element("p", {}, element("b", {}, change.action), managers, ` · user ${historyUser(change)}`, facts);
 
@@ -58,17 +58,13 @@ function historyTime(change) {
   return change.isTimeExact ? formatTime(change.justBefore) : `before ${formatTime(change.time)}`;
 }
 
-function formatTime(millis) {
-  return new Date(millis).toISOString().replace("T", " ").replace("Z", " UTC");
-}
-
 function historyUser({ author }) {
   if (!author) return "unknown";
-  return printable(author.impersonator ? `${author.impersonator} as ${author.user}` : author.user);
+  return author.impersonator ? `${author.impersonator} as ${author.user}` : author.user;
 }
 
 function historyLine(line) {
-  const code = element("code", {}, printable(line));
+  const code = element("code", {}, line);
   code.dataset.mark = line[0];
   return code;
 }

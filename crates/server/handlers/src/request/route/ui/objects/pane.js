@@ -8,7 +8,7 @@ const MANAGER_COLORS = 5;
 let paneTarget = null;
 
 function openPane(resource, selection) {
-  paneTarget = { resource, selection, isStale: false, isLoading: false };
+  paneTarget = { resource, selection, isStale: false, isLoading: false, isDrawn: false };
   byId("object-title").replaceChildren(wrapping(selection.object));
   showPaneNote("Loading…");
   clearHistory(false);
@@ -46,6 +46,11 @@ async function loadPane(target) {
 
     if (object) {
       showObject(object, target.selection);
+      // An update of the same object keeps the reader's place. An empty pane is hidden, and can't be scrolled.
+      if (!target.isDrawn) {
+        byId("object").scrollTo(0, 0);
+      }
+      target.isDrawn = true;
     } else {
       showPaneNote("The object does not exist, or was deleted.");
     }
@@ -88,7 +93,7 @@ function ownerLink(owner, dependent, selection) {
 
   const namespace = resource.namespaced ? dependent.namespace : "";
   const object = objectKey({ namespace, name: owner.name });
-  return selectionLink({ ...selection, resource: resource.name, object }, text);
+  return selectionLink({ ...selection, resource: resource.name, name: "", object }, text);
 }
 
 function managerLabel({ manager = "", operation, subresource }, managers) {

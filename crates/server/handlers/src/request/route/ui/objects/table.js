@@ -1,17 +1,26 @@
-// The objects of one resource with the columns of `kubectl get`, kept current by a watch.
+// The table of one resource with the columns of `kubectl get`, and its live events.
 
-const OBJECTS_MAX = 500;
+// The number of rows at first, and of those that "Show more" adds.
+const ROWS_STEP = 500;
 const EVENTS_MAX = 100;
+// Events that arrive within this time are drawn together.
+const DRAW_DELAY_MS = 100;
 
 class ObjectTable {
   constructor(resource, namespace) {
     this.resource = resource;
     this.namespace = namespace;
+    this.list = new ObjectList(resource, namespace);
     this.controller = new AbortController();
+    this.name = "";
+    this.rowsMax = ROWS_STEP;
     this.columns = [];
+    // The element of each shown object by its key, and the row of the list that each element shows.
     this.rows = new Map();
+    this.drawn = new WeakMap();
+    this.undrawnEvents = [];
+    this.drawTimer = null;
     this.selectedKey = "";
-    this.isCut = false;
     this.isListed = false;
   }
 
@@ -21,26 +30,54 @@ class ObjectTable {
     return isSameResource && namespace === this.namespace;
   }
 
-  // Lists again whenever the watch ends, until `stop` is called.
+  // Lists and watches until `stop` is called. A table that nobody sees sends no requests, and catches up later.
   async run() {
     const { signal } = this.controller;
+    let wasSeen = true;
 
     while (!signal.aborted) {
       try {
-        await this.listAndWatch(signal);
+        const isSeen = !document.hidden && currentView() === "objects";
+        if (isSeen) {
+          await this.update(signal);
+        }
+        // A watch does not notice that another cluster has taken the address meanwhile, so a list follows.
+        if (isSeen && !wasSeen) {
+          this.list.revision = "";
+        }
+        wasSeen = isSeen;
+        await sleep(WATCH_PAUSE_MS);
       } catch (error) {
         if (signal.aborted) return;
+
+        this.list.revision = "";
         byId("objects-note").textContent = error.message;
+        await sleep(POLL_MS);
       }
-      await sleep(POLL_MS);
     }
   }
 
   stop() {
     this.controller.abort();
+    clearTimeout(this.drawTimer);
     for (const id of ["objects-head", "objects", "objects-note", "events"]) {
       byId(id).replaceChildren();
     }
+    byId("objects-more").hidden = true;
+  }
+
+  filter(name) {
+    if (name === this.name) return;
+
+    this.name = name;
+    this.rowsMax = ROWS_STEP;
+    byId("objects-region").scrollTop = 0;
+    this.drawSoon();
+  }
+
+  showMore() {
+    this.rowsMax += ROWS_STEP;
+    this.drawSoon();
   }
 
   select(key) {
@@ -61,39 +98,31 @@ class ObjectTable {
     }
   }
 
-  async listAndWatch(signal) {
-    const path = collectionPath(this.resource, this.namespace);
-    const options = { accept: ACCEPT_TABLE, signal };
+  async update(signal) {
+    if (!this.list.revision || this.needsMoreRows()) {
+      await this.readPages(signal);
+      // The selected object may have changed between the last event and the list.
+      reloadPane();
+    }
 
-    const table = await getJson(`${path}?limit=${OBJECTS_MAX}`, options);
-    signal.throwIfAborted();
-    this.showList(table);
-    // The selected object may have changed while no watch was open.
-    reloadPane();
-
-    const events = watchEvents(`${path}?watch=true&resourceVersion=${table.metadata.resourceVersion}`, options);
-    for await (const { type, object } of events) {
-      if (type === "ERROR" || signal.aborted) return;
-      this.showEvent(type, object.rows[0]);
+    for await (const event of this.list.changes(signal)) {
+      this.undrawnEvents.push(event);
+      this.drawSoon();
+      if (event.key === this.selectedKey) {
+        reloadPane();
+      }
     }
   }
 
-  showList(table) {
-    const columns = table.columnDefinitions.map((column, index) => ({ ...column, index }));
-    // A CRD may add another column of that name.
-    const nameColumn = columns.find((column) => column.name === "Name");
-    this.columns = columns.filter((column) => !column.priority && column !== nameColumn);
-    const titles = this.columns.map((column) => column.name);
-    byId("objects-head").replaceChildren(tableRow(["Name", ...titles], "th"));
-
-    this.rows.clear();
-    byId("objects").replaceChildren();
-    for (const row of table.rows ?? []) {
-      this.showRow(row);
+  async readPages(signal) {
+    const pages = this.list.pages(signal);
+    while (!(await pages.next()).done && this.needsMoreRows()) {
+      // The rows stay until all are there, so that a reader keeps their place.
+      byId("objects-note").textContent = `Searching… ${formatCount(this.list.rows.size)} objects so far.`;
     }
-
-    this.isCut = Boolean(table.metadata.continue);
-    this.showNote();
+    signal.throwIfAborted();
+    this.drawHead();
+    this.draw();
 
     if (!this.isListed) {
       this.isListed = true;
@@ -101,65 +130,104 @@ class ObjectTable {
     }
   }
 
-  showEvent(type, row) {
-    const { metadata } = row.object;
-    const key = objectKey(metadata);
+  matching() {
+    return this.list.matching(this.name.trim().toLowerCase());
+  }
 
-    if (type === "DELETED") {
-      this.rows.get(key)?.remove();
-      this.rows.delete(key);
-    } else if (this.rows.has(key) || this.rows.size < OBJECTS_MAX) {
-      this.showRow(row);
-    } else {
-      this.isCut = true;
-    }
-    this.showNote();
+  // One row more than is shown tells that there are more.
+  needsMoreRows() {
+    return !this.list.isComplete && this.matching().length <= this.rowsMax;
+  }
 
-    byId("events").prepend(tableRow([formatClock(new Date()), type, this.link(key), metadata.resourceVersion]));
-    byId("events").children[EVENTS_MAX]?.remove();
+  drawHead() {
+    const columns = this.list.columns.map((column, index) => ({ ...column, index }));
+    // A CRD may add another column of that name.
+    const nameColumn = columns.find((column) => column.name === "Name");
+    this.columns = columns.filter((column) => !column.priority && column !== nameColumn);
 
-    if (key === this.selectedKey) {
-      reloadPane();
+    const titles = this.columns.map((column) => column.name);
+    byId("objects-head").replaceChildren(tableRow(["Name", ...titles], "th"));
+  }
+
+  drawSoon() {
+    if (this.isListed) {
+      this.drawTimer ??= setTimeout(() => this.draw(), DRAW_DELAY_MS);
     }
   }
 
-  showRow({ cells, object }) {
-    const key = objectKey(object.metadata);
-    if (!this.rows.has(key)) {
-      this.rows.set(key, tableRow([this.link(key)]));
-      byId("objects").append(this.rows.get(key));
-      this.select(this.selectedKey);
-    }
+  draw() {
+    clearTimeout(this.drawTimer);
+    this.drawTimer = null;
 
-    // The first cell stays, and keeps the focus.
-    const row = this.rows.get(key);
-    while (row.cells.length > 1) {
-      row.lastChild.remove();
+    const matching = this.matching();
+    this.drawRows(matching.slice(0, this.rowsMax));
+    byId("objects-note").textContent = this.note(matching.length);
+    byId("objects-more").hidden = matching.length <= this.rowsMax;
+
+    const events = byId("events");
+    for (const { date, type, key, revision } of this.undrawnEvents.splice(0).slice(-EVENTS_MAX)) {
+      events.prepend(tableRow([formatClock(date), type, this.link(key), revision]));
+      events.children[EVENTS_MAX]?.remove();
     }
-    row.append(...this.columns.map((column) => objectCell(column, cells[column.index])));
   }
 
-  showNote() {
-    let note = "";
-    if (this.isCut) {
-      note = `Only ${OBJECTS_MAX} objects are shown.`;
-    } else if (this.rows.size === 0) {
-      note = "No objects.";
+  // An element that stays is not moved, so it keeps the focus.
+  drawRows(rows) {
+    const keys = new Set(rows.map((row) => row.key));
+    for (const [key, shown] of this.rows) {
+      if (!keys.has(key)) {
+        shown.remove();
+        this.rows.delete(key);
+      }
     }
-    byId("objects-note").textContent = note;
+
+    let next = byId("objects").firstChild;
+    for (const row of rows) {
+      if (this.rows.has(row.key)) {
+        next = next.nextSibling;
+      } else {
+        this.rows.set(row.key, byId("objects").insertBefore(tableRow([this.link(row.key)]), next));
+      }
+      this.drawCells(this.rows.get(row.key), row);
+    }
+    this.select(this.selectedKey);
+    advanceAges();
+  }
+
+  drawCells(shown, row) {
+    shown.querySelector("a").href = selectionAddress(this.selectionOf(row.key));
+    if (this.drawn.get(shown) === row) return;
+
+    this.drawn.set(shown, row);
+    while (shown.cells.length > 1) {
+      shown.lastChild.remove();
+    }
+    shown.append(...this.columns.map((column) => objectCell(column, row)));
+  }
+
+  note(matchCount) {
+    if (this.needsMoreRows()) return "Searching…";
+    if (!this.list.isComplete) return `The first ${formatCount(this.rowsMax)} objects are shown.`;
+    if (matchCount > this.rowsMax) return `${formatCount(this.rowsMax)} of ${formatCount(matchCount)} objects are shown.`;
+    if (matchCount > 0) return "";
+    return this.list.rows.size > 0 ? "No name matches the filter." : "No objects.";
+  }
+
+  selectionOf(key) {
+    return { resource: this.resource.name, namespace: this.namespace, name: this.name, object: key };
   }
 
   link(key) {
-    return selectionLink({ resource: this.resource.name, namespace: this.namespace, object: key }, key);
+    return selectionLink(this.selectionOf(key), key);
   }
 }
 
 // Longer texts, such as the message of an Event, wrap.
 const CELL_LENGTH_MAX = 24;
 
-function objectCell(column, value) {
-  const text = String(value ?? "");
-  const parts = withAdvancingAge(column, text);
+function objectCell(column, { cells, received }) {
+  const text = String(cells[column.index] ?? "");
+  const parts = withAdvancingAge(column, text, received);
   if (parts) return element("td", {}, ...parts);
 
   return element("td", {}, text.length > CELL_LENGTH_MAX ? wrapping(text) : text);

@@ -5,13 +5,14 @@ let objectTable = null;
 
 function followSelection() {
   objectSelection = selectionInAddress();
-  const { namespace, object } = objectSelection;
+  const { namespace, name, object } = objectSelection;
   const resource = findResource(objectSelection.resource);
 
   // The way back from another view leads to the same selection.
   byId("objects-link").href = selectionAddress(objectSelection);
   byId("objects-title").replaceChildren(wrapping(objectSelection.resource));
   byId("namespace").value = namespace;
+  byId("name").value = name;
   byId("namespace").disabled = !resource?.namespaced;
   showResourceList(objectSelection);
 
@@ -29,6 +30,7 @@ function followSelection() {
     objectTable = new ObjectTable(resource, namespace);
     objectTable.run();
   }
+  objectTable.filter(name);
   objectTable.select(object);
 
   if (object) {
@@ -42,7 +44,7 @@ function followSelection() {
 
 // The filter takes any name, because a user may have rights in a namespace without the right to list namespaces.
 async function suggestNamespaces() {
-  const path = `/api/v1/namespaces?limit=${OBJECTS_MAX}`;
+  const path = `/api/v1/namespaces?limit=${LIST_PAGE_SIZE}`;
   const table = await getJson(path, { accept: ACCEPT_TABLE }).catch(() => ({}));
 
   const names = (table.rows ?? []).map((row) => row.object.metadata.name);
@@ -51,7 +53,15 @@ async function suggestNamespaces() {
 
 function filterByNamespace() {
   const namespace = byId("namespace").value.trim();
-  location.hash = selectionAddress({ resource: objectSelection.resource, namespace });
+  location.hash = selectionAddress({ resource: objectSelection.resource, namespace, name: objectSelection.name });
+}
+
+// It follows each key, so it adds no entry to the browser's history, and leaves the pane alone.
+function filterByName() {
+  objectSelection = { ...objectSelection, name: byId("name").value };
+  byId("objects-link").href = selectionAddress(objectSelection);
+  history.replaceState(null, "", selectionAddress(objectSelection));
+  objectTable?.filter(objectSelection.name);
 }
 
 // The arrow keys move the selection. Without one, the down arrow selects the first row.
@@ -80,5 +90,7 @@ function refreshObjects(_state, isShown) {
 byId("filter").addEventListener("input", () => showResourceList(objectSelection));
 byId("namespace").addEventListener("focus", suggestNamespaces);
 byId("namespace").addEventListener("change", filterByNamespace);
+byId("name").addEventListener("input", filterByName);
+byId("objects-more").addEventListener("click", () => objectTable.showMore());
 byId("objects-region").addEventListener("keydown", selectNeighbor);
 views.set("objects", { refresh: refreshObjects, navigate: followSelection });

@@ -1,6 +1,7 @@
 // The view Requests: the list of recent requests.
 
-const REQUESTS_MAX = 100;
+// A few seconds of a busy cluster, or all failures that the server keeps.
+const REQUESTS_MAX = 300;
 // Each reason costs a request, so a flood of rejections must not make the page flood too.
 const REASONS_PER_POLL = 10;
 
@@ -16,8 +17,19 @@ async function refreshRequests(state, isShown) {
   }
 
   missingReasons = missingReasons.filter(({ place }) => place.isConnected);
-  const newest = missingReasons.splice(-REASONS_PER_POLL);
-  await Promise.all(newest.map(showReason));
+  await Promise.all(takeRarest(missingReasons).map(showReason));
+}
+
+// A flood of one user's failures must not delay the reason of another failure. Among equals, the newest come first.
+function takeRarest(missing) {
+  const counts = new Map();
+  const keyOf = ({ request }) => `${request.code} ${request.user}`;
+  for (const failure of missing) {
+    counts.set(keyOf(failure), (counts.get(keyOf(failure)) ?? 0) + 1);
+  }
+
+  missing.sort((a, b) => counts.get(keyOf(b)) - counts.get(keyOf(a)) || a.request.id - b.request.id);
+  return missing.splice(-REASONS_PER_POLL);
 }
 
 // Existing rows stay, so that the keyboard keeps its place.
@@ -25,16 +37,25 @@ function listNewRequests() {
   const body = byId("requests");
   const isFailedOnly = byId("failed-only").checked;
 
-  for (const request of recentRequests()) {
-    if (request.isListed || (isFailedOnly && !hasFailed(request))) continue;
+  const recent = recentRequests();
+  for (const request of recent) {
+    if (request.row || (isFailedOnly && !hasFailed(request)) || !matchesFilter(request)) continue;
 
-    request.isListed = true;
-    body.prepend(requestRow(request));
+    request.row = requestRow(request);
+    body.prepend(request.row);
   }
 
-  while (body.children.length > REQUESTS_MAX && !body.lastChild.contains(document.activeElement)) {
-    body.lastChild.remove();
+  // The server decides which failures stay, so a flood displaces no rare one here either.
+  const kept = new Set(isFailedOnly ? recent.map((request) => request.row) : []);
+  const removable = [...body.children].filter((row) => !kept.has(row) && !row.contains(document.activeElement));
+  while (body.children.length > REQUESTS_MAX && removable.length > 0) {
+    removable.pop().remove();
   }
+}
+
+function matchesFilter(request) {
+  const text = byId("requests-filter").value.trim().toLowerCase();
+  return [request.method, request.path, request.user, request.code].join(" ").toLowerCase().includes(text);
 }
 
 function requestRow(request) {
@@ -61,7 +82,7 @@ function requestRow(request) {
 async function showReason({ request, place }) {
   try {
     const trace = await loadTrace(request);
-    place.textContent = rejectionReason(trace);
+    place.textContent = printable(rejectionReason(trace));
   } catch (error) {
     place.textContent = `The reason is unknown: ${error.message}`;
   }
@@ -70,10 +91,11 @@ async function showReason({ request, place }) {
 function listRequestsAgain() {
   byId("requests").replaceChildren();
   for (const request of recentRequests()) {
-    request.isListed = false;
+    request.row = null;
   }
   listNewRequests();
 }
 
+byId("requests-filter").addEventListener("input", listRequestsAgain);
 byId("failed-only").addEventListener("change", listRequestsAgain);
 views.set("requests", { refresh: refreshRequests });

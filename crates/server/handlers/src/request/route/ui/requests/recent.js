@@ -1,7 +1,7 @@
 // Collects the recent requests. /ui/state has their paths and the times of their stages. /debug/trace adds users,
-// queries and steps, and needs a right of its own.
+// queries, steps and older failures, and needs a right of its own.
 
-// The requests of the last response of each source, the newest first.
+// The requests of the last response of each source.
 let timedRequests = [];
 let tracedRequests = [];
 let mayReadTraces = true;
@@ -9,7 +9,7 @@ let mayReadTraces = true;
 // Oldest first, and each request once.
 function recentRequests() {
   const untraced = timedRequests.filter((request) => !request.hasTrace);
-  return [...tracedRequests, ...untraced].reverse();
+  return [...tracedRequests, ...untraced].reverse().sort((a, b) => a.date - b.date);
 }
 
 // Traces are only read while the view is shown, because reading them makes the server trace requests.
@@ -33,8 +33,10 @@ async function collectRequests(timed, isShown) {
 
 async function collectTraces() {
   try {
-    const { traces } = await getJson("/debug/trace");
-    const seen = traces.map((trace) => ({ ...trace, isTraced: true, date: new Date(trace.time) }));
+    const { traces, failures } = await getJson("/debug/trace");
+    // A failure that was traced is in both lists.
+    const byID = new Map([...traces, ...failures].map((trace) => [trace.id, trace]));
+    const seen = [...byID.values()].sort((a, b) => b.id - a.id).map((trace) => ({ ...trace, isTraced: true, date: new Date(trace.time) }));
     tracedRequests = keepKnown(tracedRequests, seen);
     byId("requests-note").textContent = "";
   } catch (error) {
@@ -42,7 +44,7 @@ async function collectTraces() {
 
     mayReadTraces = false;
     byId("requests-note").textContent =
-      "To see users, queries, reasons and changes, you need the right to get the path /debug/trace.";
+      "To see users, queries, reasons, changes and older failures, you need the right to get the path /debug/trace.";
   }
 }
 

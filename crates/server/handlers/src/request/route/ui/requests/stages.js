@@ -17,13 +17,17 @@ async function chooseRequest(request) {
     if (request !== chosenRequest) return;
 
     const reason = hasFailed(trace) ? rejectionReason(trace) : "";
-    const remark = trace.truncated ? "The trace is too large: some steps or details are left out." : "";
-    showRequest({ ...request, stages: trace.stages, reason }, remark);
+    showRequest({ ...request, stages: trace.stages, reason }, remarkOn(trace));
   } catch (error) {
     if (request === chosenRequest) {
       showRequest({ ...request, stages: [] }, `No steps: ${error.message}.`);
     }
   }
+}
+
+function remarkOn(trace) {
+  if (trace.outline) return "Only the outcome was recorded. Send the request again while this view is open to see each step.";
+  return trace.truncated ? "The trace is too large: some steps or details are left out." : "";
 }
 
 function showRequest(request, remark) {

@@ -3,20 +3,19 @@
 /**
  * The selected changes that one command undoes. Its users have no other change between its revisions.
  * @typedef {object} Run
- * @property {Set<?string>} users `null` stands for an unknown user, whom only --all-users selects.
+ * @property {Set<?string>} users
  * @property {number} first
  * @property {number} last
- * @property {Change[]} skipped The changes since the first one that are not selected.
  */
 
 /**
  * The words of each command. The newest changes are undone first.
- * @type {(changes: Change[], selected: Set<Change>, filter: TimelineFilter) => string[][]}
+ * @type {(listed: TimelineEntries, selected: Set<Entry>, filter: TimelineFilter) => string[][]}
  */
-function undoCommands(changes, selected, filter) {
+function undoCommands(listed, selected, filter) {
   const scope = filter.namespace ? `namespace/${filter.namespace}` : "-A";
 
-  return selectedRuns(changes, selected, filter).reverse().map(({ users, first, last }) => {
+  return selectedRuns(listed, selected).reverse().map(({ users, first, last }) => {
     const flags = users.has(null) ? ["--all-users"] : [...users].map((user) => `--user=${shellWord(user)}`);
     return ["pintle revert", shellWord(scope), ...flags, `--since revision=${first - 1}`, `--until revision=${last}`];
   });
@@ -24,33 +23,31 @@ function undoCommands(changes, selected, filter) {
 
 /**
  * As few runs as possible, because a command keeps each field that was changed after its run.
- * @type {(changes: Change[], selected: Set<Change>, filter: TimelineFilter) => Run[]}
+ * @type {(listed: TimelineEntries, selected: Set<Entry>) => Run[]}
  */
-function selectedRuns(changes, selected, filter) {
+function selectedRuns({ entries, omittedUntil }, selected) {
+  const skipped = entries.filter((entry) => !selected.has(entry));
+
   /** @type {Run[]} */
   const runs = [];
-  for (const change of changes) {
+  for (const { user, first, last } of [...selected].sort((a, b) => a.first.revision - b.first.revision)) {
     const run = runs.at(-1);
-    if (!selected.has(change)) {
-      run?.skipped.push(change);
-      continue;
-    }
+    const longer = run && { users: new Set([...run.users, user]), first: run.first, last: Math.max(run.last, last.revision) };
 
-    // A filter by an impersonator hides other changes of the impersonated user, which must not be undone.
-    const user = filter.user || (change.author?.user ?? null);
-    if (run && !run.skipped.some((skipped) => isUndoneWith(skipped, [...run.users, user]))) {
-      run.users.add(user);
-      run.last = change.revision;
+    // A long burst may begin among the changes that are not listed.
+    if (longer && longer.first > omittedUntil && !skipped.some((entry) => reaches(longer, entry))) {
+      runs[runs.length - 1] = longer;
     } else {
-      runs.push({ users: new Set([user]), first: change.revision, last: change.revision, skipped: [] });
+      runs.push({ users: new Set([user]), first: first.revision, last: last.revision });
     }
   }
   return runs;
 }
 
-/** @type {(change: Change, users: Array<?string>) => boolean} */
-function isUndoneWith(change, users) {
-  return users.some((user) => (user === null ? !change.isByController : isChangeBy(change, user)));
+/** @type {(run: Run, entry: Entry) => boolean} Whether the command of a run may undo a change of an entry. */
+function reaches(run, { first, last }) {
+  const overlaps = first.revision <= run.last && last.revision >= run.first;
+  return overlaps && [...run.users].some((user) => isUndoneWith(first, user));
 }
 
 /**

@@ -1,39 +1,27 @@
 // Reads the changes of a period from /debug/history, page by page.
 
-// A day of a large cluster has more changes than a page can hold.
-const TIMELINE_CHANGES_MAX = 1000;
-
-/**
- * One write of an object, as /debug/history reports it. Times are milliseconds since 1970.
- * @typedef {object} Change
- * @property {number} revision
- * @property {number} time
- * @property {number} justBefore
- * @property {boolean} isTimeExact
- * @property {string} namespace
- * @property {string} object Resource and name, such as `deployments.apps/web`.
- * @property {string} action
- * @property {?{user: string, impersonator: ?string}} author
- * @property {boolean} isByController
- * @property {string[]} managers
- * @property {string[]} diff
- * @property {?string} problem
- */
-
 /** @typedef {{namespace: string, user: string, since: number, until: number, showsControllers: boolean}} TimelineFilter */
 
 /**
  * @typedef {object} Timeline
- * @property {Change[]} changes The newest that match the filter, oldest first.
- * @property {number} matching The number of all that match it.
+ * @property {TimelineEntries} listed The changes that match the filter.
  * @property {number} hidden The number of changes by controllers that are left out.
  * @property {Set<string>} users
  * @property {Set<string>} notes
  */
 
-/** @type {(change: Change, user: string) => boolean} */
-function isChangeBy({ author }, user) {
-  return author?.user === user || author?.impersonator === user;
+/** @type {() => Timeline} */
+function emptyTimeline() {
+  return { listed: new TimelineEntries(), hidden: 0, users: new Set(), notes: new Set() };
+}
+
+/**
+ * The user or impersonator of a change whose name has a text. All that a command for this name undoes has the text
+ * too, and so is listed.
+ * @type {(change: Change, text: string) => ?string}
+ */
+function matchingUser({ author }, text) {
+  return [author?.user, author?.impersonator].find((name) => name?.toLowerCase().includes(text.toLowerCase())) ?? null;
 }
 
 /**
@@ -46,8 +34,7 @@ async function loadTimeline(filter, signal, reportProgress) {
   const query = new URLSearchParams(filter.namespace ? { namespace: filter.namespace } : { allNamespaces: "true" });
   query.set("since", String(filter.since));
 
-  /** @type {Timeline} */
-  const timeline = { changes: [], matching: 0, hidden: 0, users: new Set(), notes: new Set() };
+  const timeline = emptyTimeline();
   for (;;) {
     /** @type {{changes: Change[], notes: string[], reach: string, next: ?string}} */
     const page = await getJson(`/debug/history?${query}`, { signal });
@@ -58,6 +45,7 @@ async function loadTimeline(filter, signal, reportProgress) {
     }
 
     if (!page.next || inPeriod.length < page.changes.length) {
+      timeline.listed.finish();
       timeline.notes.add(page.reach);
       return timeline;
     }
@@ -76,16 +64,15 @@ function addToTimeline(timeline, changes, filter) {
       timeline.users.add(change.author.user);
     }
 
-    if (filter.user && !isChangeBy(change, filter.user)) {
+    const user = matchingUser(change, filter.user);
+    if (filter.user && user === null) {
       if (!change.author && !isHidden) {
         timeline.notes.add("Some changes have no known user, and are left out.");
       }
     } else if (isHidden) {
       timeline.hidden += 1;
     } else {
-      timeline.matching += 1;
-      timeline.changes.push(change);
+      timeline.listed.add(change, user);
     }
   }
-  timeline.changes = timeline.changes.slice(-TIMELINE_CHANGES_MAX);
 }
