@@ -1,10 +1,9 @@
 //! Values of the families that public dashboards and load tools read.
 
-use super::scrape::Scrape;
 use crate::access::authorization_webhook::{HEAD, TOKENS, get, review};
 use crate::fixtures::{CONFIG_MAPS, CRDS, crd_with_schema, named};
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, WebhookServer};
+use pintle_tests::{Apiserver, Directory, Scrape, WebhookServer};
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
