@@ -288,7 +288,7 @@ async fn list_hides_controllers_and_ends_with_the_command_that_undoes_it() {
     assert!(!list.contains("noise") && list.contains("--controllers shows them"), "{list}");
 
     let advised = list.lines().last().unwrap().split('`').nth(1).unwrap().strip_prefix("pintle ").unwrap();
-    let mut command = Command::new("sh");
+    let mut command = Command::new("/bin/sh");
     command.arg("-c").arg(format!("\"$0\" {advised} --apply")).arg(pintle());
     program::run(command, "", TIMEOUT).await.assert_success();
     assert_eq!(dev.ok("GET", &format!("{CONFIG_MAPS}/edited"), "").await.text_at(&["data", "a"]), "1");
@@ -399,6 +399,66 @@ async fn claim_gets_no_volume_by_its_name_alone() {
     assert!(dev.ok("GET", &path, "").await["spec"]["volumeName"].is_null());
 }
 
+fn volume(name: &str, policy: &str) -> Json {
+    json!({"metadata": {"name": name}, "spec": {
+        "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": policy,
+        "csi": {"driver": "example.com", "volumeHandle": "one"},
+        "claimRef": {"namespace": "default", "name": "data", "uid": "former"},
+    }})
+}
+
+#[tokio::test]
+async fn existing_volume_is_only_ever_made_safer() {
+    let dev = &mut start_dev().await;
+    let path = format!("{VOLUMES}/disk");
+    let policy = |policy: &str| json!({"spec": {"persistentVolumeReclaimPolicy": policy}});
+    let other_claim = json!({"spec": {"claimRef": {"name": "theirs", "uid": "other"}}});
+    let created = revision_of(&dev.ok("POST", VOLUMES, &volume("disk", "Delete")).await);
+
+    let mut since = created.clone();
+    for edit in [policy("Retain"), other_claim] {
+        send_as(dev, "ci", "PATCH", &path, &edit).await;
+        let edited = dev.ok("GET", &path, "").await;
+        for command in
+            [format!("revert --user ci --since {since}"), format!("undelete pv/disk --at {created}")]
+        {
+            for flags in ["--apply", "--overwrite --apply"] {
+                let output = run_with_difference(dev, &format!("{command} {flags}")).await;
+                assert!(
+                    output.contains("a volume is never set back") && !output.contains("sets it back"),
+                    "{output}"
+                );
+                assert_eq!(dev.ok("GET", &path, "").await, edited, "{command} {flags}");
+            }
+        }
+        since = revision_of(&edited);
+    }
+
+    send_as(dev, "ci", "PATCH", &path, &policy("Delete")).await;
+    run(dev, &format!("revert --user ci --since {since} --apply")).await;
+    assert_eq!(dev.ok("GET", &path, "").await.text_at(&["spec", "persistentVolumeReclaimPolicy"]), "Retain");
+}
+
+#[tokio::test]
+async fn volume_or_disk_of_somebody_else_is_named() {
+    let dev = &mut start_dev().await;
+    let claims = format!("{NAMESPACES}/default/persistentvolumeclaims");
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "volumeName": "reserved"});
+    dev.ok("POST", &claims, &json!({"metadata": {"name": "data"}, "spec": spec})).await;
+    dev.ok("POST", VOLUMES, &volume("disk", "Retain")).await;
+    for path in [format!("{claims}/data"), format!("{VOLUMES}/disk")] {
+        dev.ok("PATCH", &path, &json!({"metadata": {"finalizers": null}})).await;
+        delete(dev, &path).await;
+    }
+    let mut reserved = volume("reserved", "Retain");
+    reserved["spec"]["claimRef"] = json!({"namespace": "default", "name": "theirs"});
+    dev.ok("POST", VOLUMES, &reserved).await;
+
+    assert_has(&run(dev, "undelete pv/disk").await, &["the volume reserved has the same disk"]);
+    let output = run_with_difference(dev, "undelete pvc/data --rebind-volumes --apply").await;
+    assert_has(&output, &["without its data"]);
+}
+
 #[tokio::test]
 async fn release_that_has_gone_on_is_not_mixed_with_its_stored_state() {
     let dev = &mut start_dev().await;
@@ -430,8 +490,11 @@ async fn release_that_has_gone_on_is_not_mixed_with_its_stored_state() {
         delete(dev, &record_path(revision)).await;
     }
     dev.ok("POST", SECRETS, &record(1, "deployed")).await;
+    delete(dev, &path).await;
     assert_has(&run_with_difference(dev, &line).await, &["its release was installed again"]);
-    assert_eq!(dev.status("GET", &record_path(2), "").await, 404);
+    for left_out in [&record_path(2), &path] {
+        assert_eq!(dev.status("GET", left_out, "").await, 404, "{left_out}");
+    }
 
     run(dev, &format!("{line} --overwrite")).await;
     assert_eq!(dev.ok("GET", &path, "").await.text_at(&["data", "a"]), "1");
@@ -446,16 +509,20 @@ async fn release_that_has_gone_on_is_not_mixed_with_its_stored_state() {
 }
 
 #[tokio::test]
-async fn earlier_deletion_of_the_name_is_named() {
+async fn earlier_deletions_of_the_name_are_named_with_their_moments() {
     let dev = &mut start_dev().await;
-    for (value, has_note) in [("first", false), ("second", true)] {
+    let path = format!("{SECRETS}/a");
+    let mut plan = String::new();
+    for (value, has_note) in [("first", false), ("second", true), ("third", true)] {
         dev.ok("POST", SECRETS, &secret("a", value)).await;
-        delete(dev, &format!("{SECRETS}/a")).await;
-        assert_eq!(
-            run(dev, "undelete secret/a").await.contains("secrets/a had been deleted before"),
-            has_note
-        );
+        delete(dev, &path).await;
+        plan = run(dev, "undelete secret/a").await;
+        assert_eq!(plan.contains("secrets/a had been deleted before"), has_note);
     }
+
+    let oldest = plan.split('`').rfind(|part| part.starts_with("--at revision=")).unwrap();
+    run(dev, &format!("undelete secret/a {oldest} --apply")).await;
+    assert_eq!(value_of(dev, &path).await, "first");
 }
 
 #[tokio::test]

@@ -19,6 +19,8 @@ use std::ops::{ControlFlow, Range};
 const CRDS: &str = "apiextensions.k8s.io/customresourcedefinitions";
 const SERVICES: &str = "services/specs";
 const ENDPOINTS: &str = "services/endpoints";
+/// Number of earlier deletions of a name that a note lists.
+const NAMED_DELETIONS_MAX: usize = 10;
 
 /// What the deletion of an object deletes besides it.
 enum Contents<'a> {
@@ -115,13 +117,20 @@ async fn note_on_earlier_deletion(
             ));
         }
     };
-    let earlier =
-        versions.iter().find(|version| version.is_deletion() && revisions.contains(&version.revision))?;
-    Some(format!(
-        "{title} had been deleted before, at {}, and this is the one that was created after that. For the earlier one, name a \
-         moment before its deletion with --at.",
-        source.just_before(earlier)
-    ))
+    // Unlike a time, a revision is exact however short the life of an object was.
+    let earlier: Vec<String> = versions
+        .iter()
+        .filter(|version| version.is_deletion() && revisions.contains(&version.revision))
+        .take(NAMED_DELETIONS_MAX)
+        .map(|deletion| format!("`--at revision={}`", deletion.revision - 1))
+        .collect();
+    (!earlier.is_empty()).then(|| {
+        format!(
+            "{title} had been deleted before, and this is the one that was created after that. For the earlier ones, \
+             newest first, pass {}.",
+            earlier.join(" or ")
+        )
+    })
 }
 
 fn add_gap(report: &mut DeletedReport, gap: Gap) {

@@ -1,10 +1,10 @@
 //! Deletions come last, and only where everything else was carried out in full. For example, a Deployment that could not be set
 //! back still needs the new ConfigMap.
 
-use super::Target;
 use super::helm::Record;
 use super::rules::Phase;
 use super::step::{Action, Step};
+use super::{NO_NAMESPACE, Target};
 use std::collections::BTreeMap;
 
 /// Fails each deletion that has to wait for another row. `skipped` are the rows that the user has left out, as they were planned.
@@ -24,8 +24,8 @@ pub(super) fn hold_back(target: Target<'_>, steps: &mut [Step], skipped: &[Step]
 
         for step in steps.iter_mut().filter(|step| waits(step)) {
             let obstacle = match step.former.place() {
-                "" => obstacles.values().next(),
-                namespace => obstacles.get(namespace).or(obstacles.get("")),
+                NO_NAMESPACE => obstacles.values().next(),
+                namespace => obstacles.get(namespace).or(obstacles.get(NO_NAMESPACE)),
             };
             if let Some(title) = obstacle {
                 step.fail(format!(

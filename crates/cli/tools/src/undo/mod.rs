@@ -67,6 +67,8 @@ pub(crate) fn is_own_manager(manager: &str) -> bool {
 
 /// Most independent requests that are under way at the same time.
 const REQUESTS_AT_ONCE: usize = 16;
+/// The namespace of a cluster-scoped object.
+const NO_NAMESPACE: &str = "";
 
 /// Flags that both commands have.
 #[derive(Clone, Debug, Args)]
@@ -106,7 +108,7 @@ struct Choices {
     #[arg(long)]
     into_recreated_namespace: bool,
     /// Bind retained PersistentVolumes to the new claims
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     rebind_volumes: bool,
     /// Restore the status of custom objects, which is the default
     #[arg(long, overrides_with = "no_status", hide_short_help = true)]

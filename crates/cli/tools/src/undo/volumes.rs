@@ -1,10 +1,14 @@
 //! Claims and their volumes. No object holds the data of a volume, so this only decides which volume a claim gets.
+//!
+//! An edit of an existing volume can erase its data, or take it from another claim. So there are only two: its reclaim policy
+//! becomes `Retain`, or `--rebind-volumes` hands it from the former claim to the restored one.
 
-use super::step::{Action, Step};
+use super::step::{Action, Former, Step};
 use super::{StepError, Target, rules};
 use crate::api_client::segment;
 use http::{Method, StatusCode};
 use pintle_meta::{Object, Value};
+use std::collections::HashMap;
 
 pub(super) const VOLUMES: &str = "/api/v1/persistentvolumes";
 const VOLUME_NAME: [&str; 2] = ["spec", "volumeName"];
@@ -20,6 +24,53 @@ pub(super) fn retain(volume: &mut Step) {
         rules::set(&mut volume.wanted, &RECLAIM_POLICY, "Retain".into());
         volume.differences.push("with the reclaim policy Retain, so that its data is not erased".to_owned());
     }
+}
+
+/// Why an existing volume is not set back.
+pub(super) const NOT_EDITED: &str =
+    "a volume is never set back, because that could erase its data or take it from another claim";
+
+/// Whether `live` may be updated to `wanted`. That is so for all objects but volumes.
+pub(super) fn allows_update(former: &Former, live: &Value, wanted: &Value) -> bool {
+    if !former.is("PersistentVolume") {
+        return true;
+    }
+    let mut retained = live.clone();
+    rules::set(&mut retained, &RECLAIM_POLICY, "Retain".into());
+    *wanted == retained
+}
+
+/// Names the existing volumes that have the CSI disk of a restored one. Only the user knows whether they may share it.
+pub(super) async fn name_shared_disks(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepError> {
+    let disk = |volume: &Value| {
+        ["driver", "volumeHandle"].map(|field| volume.text_at(&["spec", "csi", field]).to_owned())
+    };
+    let is_created = |step: &&mut Step| {
+        step.former.is("PersistentVolume")
+            && matches!(step.action, Action::Create)
+            && !step.wanted["spec"]["csi"].is_null()
+    };
+    let created: Vec<&mut Step> = steps.iter_mut().filter(is_created).collect();
+    if created.is_empty() {
+        return Ok(());
+    }
+
+    let existing = match target.get(VOLUMES).await {
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
+            for step in created {
+                step.remarks.push("you may not list the volumes that could have its disk now".to_owned());
+            }
+            return Ok(());
+        }
+        other => other?.unwrap_or_default(),
+    };
+    let names: HashMap<_, _> =
+        existing.items_at(&["items"]).iter().map(|volume| (disk(volume), volume.name())).collect();
+    for step in created {
+        let other = names.get(&disk(&step.wanted));
+        step.remarks.extend(other.map(|name| format!("the volume {name} has the same disk")));
+    }
+    Ok(())
 }
 
 /// Sets the reclaim policy of an existing volume to `Retain`.
@@ -51,9 +102,9 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
         return Ok(());
     }
     if !may_get_volume(claim) {
-        claim
-            .differences
-            .push(format!("without its data: the claim that has its name does not have the volume {name}"));
+        claim.differences.push(format!(
+            "without its data: the volume {name} is not that of the claim that has its name now"
+        ));
         return Ok(());
     }
 
@@ -75,7 +126,7 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
 
     let bound_to = volume.text_at(&CLAIM_UID);
     let is_released = volume.text_at(&RECLAIM_POLICY) == "Retain" && bound_to == claim.uid();
-    let is_free = !volume.is_null() && bound_to.is_empty();
+    let is_free = is_free_for(&volume, &claim.former.object);
     let is_bound_again = claim.live.as_ref().is_some_and(|live| live.uid() == bound_to);
 
     // Only a reference to the former claim shows that it is the same volume. A free one may have another team's data.
@@ -101,6 +152,14 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
         }
     }
     Ok(())
+}
+
+/// Whether a volume exists, is not bound, and is not reserved for another claim.
+fn is_free_for(volume: &Value, claim: &Value) -> bool {
+    let reserved_for = ["namespace", "name"].map(|field| volume.text_at(&["spec", "claimRef", field]));
+    !volume.is_null()
+        && volume.text_at(&CLAIM_UID).is_empty()
+        && (reserved_for == ["", ""] || reserved_for == [claim.namespace(), claim.name()])
 }
 
 /// The controller frees a volume whose claim names another one, so any claim could then get its data.
@@ -154,13 +213,13 @@ pub(super) async fn check(
     }
 
     let volume = target.get(&format!("{VOLUMES}/{}", segment(name)?)).await?;
-    let is_its_own = volume.is_some_and(|volume| ["", live.uid()].contains(&volume.text_at(&CLAIM_UID)));
+    let is_its_own =
+        volume.is_some_and(|volume| volume.text_at(&CLAIM_UID) == live.uid() || is_free_for(&volume, live));
     Ok((!is_its_own).then(|| format!("its volume {name} is not bound to it")))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::step::Former;
     use super::*;
     use pintle_meta::value::parse;
 

@@ -4,7 +4,7 @@
 use super::updates;
 use crate::undo::edits::Edit;
 use crate::undo::step::{Action, Replacement, Step};
-use crate::undo::{StepError, Target, rules, verify};
+use crate::undo::{StepError, Target, rules, verify, volumes};
 use pintle_meta::{Object, Value};
 
 pub(super) async fn plan(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
@@ -22,6 +22,11 @@ pub(super) async fn plan(target: Target<'_>, step: &mut Step) -> Result<(), Step
     {
         step.differences.push(difference);
         step.is_pinned = wanted == found;
+    }
+
+    if step.former.is("PersistentVolume") && wanted != found {
+        step.differences.push(volumes::NOT_EDITED.to_owned());
+        step.is_pinned = true;
     }
 
     let Some(difference) = verify::difference_of_existing(target, step, &live) else { return Ok(()) };

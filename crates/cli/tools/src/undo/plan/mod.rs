@@ -136,7 +136,7 @@ async fn plan_steps(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepEr
             .filter(|step| step.former.is("PersistentVolume") && matches!(step.action, Action::Create));
         restored_volumes.extend(volumes.map(|step| step.wanted.clone()));
     }
-    Ok(())
+    volumes::name_shared_disks(target, steps).await
 }
 
 fn objects_of(steps: &[Step], kind: &str) -> Vec<Value> {

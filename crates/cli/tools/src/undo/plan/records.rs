@@ -45,7 +45,7 @@ pub(super) async fn check(target: Target<'_>, steps: &mut [Step], skipped: &[Ste
 
         if let Some(other) = others.max() {
             let reason = format!(
-                "its release has gone on to revision {other}, so it is left alone; use the rollback of Helm, or uninstall the release first"
+                "its release has gone on to revision {other}, so it is left alone; to get the stored state, uninstall the release first"
             );
             leave_release_alone(steps, &newest, &reason);
         } else if records.values().any(|position| steps[*position].replacement.is_some()) {
@@ -53,12 +53,8 @@ pub(super) async fn check(target: Target<'_>, steps: &mut [Step], skipped: &[Ste
                 "objects that only the new installation has stay, and no longer belong to the release";
             steps[position].remarks.push(remark.to_owned());
         } else if records.values().any(is_another) {
-            for position in records.values() {
-                leave_out(
-                    &mut steps[*position],
-                    "its release was installed again; --overwrite brings back the former one",
-                );
-            }
+            let reason = "its release was installed again; --overwrite brings back the former one";
+            leave_release_alone(steps, &newest, reason);
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 use super::{dry_runs, plan_creation};
 use crate::undo::edits::{self, Edit, changed_fields};
 use crate::undo::step::{Action, Replacement, Step};
-use crate::undo::{StepError, Target, verify};
+use crate::undo::{StepError, Target, verify, volumes};
 use http::StatusCode;
 use pintle_meta::Object;
 
@@ -26,6 +26,13 @@ pub(super) async fn plan(
     let fields = changed_fields(live, &undone.object, !step.former.is("Secret"));
     if fields.is_empty() {
         step.action = Action::SetBack(undone_edits.to_vec());
+        return Ok(());
+    }
+    if !volumes::allows_update(&step.former, live, &undone.object) {
+        step.action = Action::Skip;
+        step.mismatch = None;
+        step.later_fields = None;
+        step.differences.push(format!("{}: {fields}", volumes::NOT_EDITED));
         return Ok(());
     }
     step.remarks.insert(0, fields);

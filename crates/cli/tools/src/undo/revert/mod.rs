@@ -27,16 +27,14 @@ use tokio::runtime::Builder;
 pub const EXAMPLES: &str = "\
 Examples:
   pintle revert deploy/web -n shop --since 20m
-  pintle revert namespace/shop --since 2h --apply
   pintle revert --user system:serviceaccount:ci:deploy --since 1h --apply
   pintle revert -A --since 2h --all-users --archive s3://backups/prod
   pintle revert namespace/shop --since 2h --save-plan plan.json
   pintle revert --plan plan.json --apply
 
-Without --apply, it only prints a plan. Without --overwrite, it keeps each later
-change by somebody else. Without --delete-created, it deletes only Helm's records
-of the undone upgrades. It writes nothing if history has a gap in the period. It
-succeeds only if it has read all selected objects back and found them as they were.
+By default, it keeps each later change by somebody else, and deletes only Helm's
+records of the undone upgrades. It succeeds only if it has read all selected
+objects back, and found them as they were.
 A time without a date, such as 23:50, means the most recent one.
 You need the verb get on the non-resource URL /debug/history.";
 
@@ -63,7 +61,7 @@ pub struct RevertArgs {
     user: Vec<String>,
     /// Undo only the changes of this field manager, and all deletions without a known user, as with kube-apiserver;
     /// may be repeated
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
     field_manager: Vec<String>,
     /// Undo the changes of everybody; needed if several users have made them
     #[arg(long, conflicts_with_all = ["user", "field_manager"])]

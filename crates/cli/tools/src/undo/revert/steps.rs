@@ -238,7 +238,8 @@ fn obstacle_to_deletion(step: &Step, had_predecessor: bool, args: &RevertArgs) -
 
 fn decide_on_new_object(step: &mut Step, args: &RevertArgs, obstacle: Option<&str>) {
     if !args.delete_created {
-        step.remarks.insert(0, "it is new; --delete-created deletes it".to_owned());
+        let advice = if obstacle.is_none() { "; --delete-created deletes it" } else { "" };
+        step.remarks.insert(0, format!("it is new{advice}"));
     } else if let Some(reason) = obstacle {
         step.differences.push(format!("it is new, but {reason}"));
     } else {

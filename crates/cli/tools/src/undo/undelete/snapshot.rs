@@ -10,7 +10,7 @@ use crate::history_client::{HistoryClient, NamedObject};
 use crate::undo::helm::{self, Release};
 use crate::undo::removals::{Removal, caused_by};
 use crate::undo::step::{Action, Former, Step};
-use crate::undo::{Work, rules};
+use crate::undo::{NO_NAMESPACE, Work, rules};
 use bytes::Bytes;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::printable;
@@ -130,7 +130,7 @@ impl Stored<'_> {
         let namespaces: HashSet<&str> = named.iter().map(|named| named.namespace.as_str()).collect();
         let is_named = |key: &ObjectKey| named.iter().any(|named| is(named, key));
         let is_wanted = |_: &Bytes, key: &ObjectKey| {
-            let is_near = namespaces.contains("") || namespaces.contains(key.namespace.as_str());
+            let is_near = namespaces.contains(NO_NAMESPACE) || namespaces.contains(key.namespace.as_str());
             (is_near && !key.is_noise) || key.resource == "namespaces" || is_named(key)
         };
 
@@ -274,7 +274,7 @@ impl Index {
     /// An object that can't be read may be a dependent. It counts as selected where other objects are selected.
     fn add_unreadable(&self, work: &mut Work) {
         let mut places: HashSet<&str> = work.steps.iter().map(|step| step.former.place()).collect();
-        places.remove("");
+        places.remove(NO_NAMESPACE);
         let crds = work.steps.iter().filter(|step| step.former.is("CustomResourceDefinition"));
         let resources: HashSet<&str> = crds.map(|step| step.former.object.name()).collect();
 
