@@ -159,6 +159,8 @@ async fn documents_of_an_extension_stay_while_it_is_down() {
 
     let metrics = cluster.server.get("/metrics").await;
     assert!(metrics.text().contains(r#"aggregator_unavailable_apiservice{name="v1.example.com"} 1"#));
+    let failed = r#"pintle_extension_request_duration_seconds_count{code="503",name="v1.example.com"} 1"#;
+    assert!(metrics.text().contains(failed), "{}", metrics.text());
 
     cluster.ok("DELETE", &format!("{API_SERVICES}/v1.example.com"), "").await;
     cluster.until("/openapi/v3", |index| index["paths"].get("apis/example.com/v1").is_none()).await;

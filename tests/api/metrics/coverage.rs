@@ -90,6 +90,7 @@ async fn scrape_has_the_published_types_and_labels() {
 
     // These need a configuration file, audit policy, invalid stored label, timeout, or slow client.
     let conditional = [
+        "pintle_extension_request_duration_seconds",
         "pintle_history_oldest_timestamp_seconds",
         "aggregator_discovery_nopeer_requests_total",
         "apiserver_audit_error_total",
@@ -120,7 +121,6 @@ async fn scrape_has_the_published_types_and_labels() {
         "apiserver_externaljwt_request_duration_seconds",
         "apiserver_externaljwt_sign_request_total",
         "apiserver_flowcontrol_rejected_requests_total",
-        "apiserver_flowcontrol_request_queue_length_after_enqueue",
         "apiserver_flowcontrol_request_wait_duration_seconds",
         "apiserver_peer_discovery_sync_errors_total",
         "apiserver_peer_proxy_errors_total",

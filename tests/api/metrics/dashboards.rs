@@ -3,7 +3,7 @@
 use crate::access::authorization_webhook::{HEAD, TOKENS, get, review};
 use crate::fixtures::{CONFIG_MAPS, CRDS, crd_with_schema, named};
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, Scrape, WebhookServer};
+use pintle_tests::{Apiserver, Directory, Planned, Protocol, Scrape, WebhookServer};
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -82,6 +82,35 @@ async fn decisions_are_counted_for_the_authorizer_that_made_them() {
     assert_eq!(increase(&[("type", "RBAC"), ("name", "rbac"), ("decision", "allowed")]), 2.0);
     assert_eq!(increase(&[("type", "Webhook"), ("name", "last"), ("decision", "denied")]), 1.0);
     assert_eq!(increase(&[]), 3.0);
+}
+
+#[tokio::test]
+async fn abandoned_authentication_and_authorization_are_errors() {
+    let directory = Directory::new();
+    let webhook = WebhookServer::start(Planned::Never).await;
+    let kubeconfig = webhook.kubeconfig(directory.path(), "a").display().to_string();
+    let server = Apiserver::in_memory(&[
+        &directory.write_flag("--token-auth-file", "tokens.csv", TOKENS),
+        &format!("--authentication-token-webhook-config-file={kubeconfig}"),
+        "--authorization-mode=Webhook",
+        &format!("--authorization-webhook-config-file={kubeconfig}"),
+    ])
+    .await;
+
+    for (token, name) in
+        [("Bearer unknown", "authentication_attempts"), ("Bearer t1", "authorization_attempts_total")]
+    {
+        let calls = webhook.received().len();
+        let mut client = server.connect(Protocol::H2).await;
+        let headers = [("authorization", token)];
+        tokio::select! {
+            _ = client.get(CONFIG_MAPS, &headers) => panic!("the request has ended without its webhook"),
+            () = eventually!(webhook.received().len() > calls) => {}
+        }
+        drop(client);
+
+        eventually!(Scrape::of(&server).await.sum(name, &[("result", "error")]) == 1.0).await;
+    }
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ pub(crate) enum AuthenticationResult<'a> {
     Success(&'a str),
     /// The request has no credential, and must have one.
     Failure,
-    /// A credential is invalid.
+    /// A credential is invalid, or the request was given up while it was checked.
     Error,
 }
 
@@ -26,7 +26,7 @@ pub(crate) enum AuthorizationResult {
     Denied,
     /// No authorizer allowed or denied the request, so it is rejected.
     NoOpinion,
-    /// An authorizer failed, and none allows the request.
+    /// An authorizer failed and none allows the request, or the request was given up meanwhile.
     Error,
 }
 

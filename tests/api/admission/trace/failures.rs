@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 pub(super) async fn check(fixture: &mut Fixture) {
     message_needs_the_rights_to_traces_and_to_the_object(fixture).await;
     no_message_has_a_secret_value(fixture).await;
+    secret_that_is_taken_for_a_patch_is_not_quoted(fixture).await;
     forbidden_request_has_its_reason(fixture).await;
     abandoned_request_is_a_failure(fixture).await;
 }
@@ -71,6 +72,17 @@ async fn no_message_has_a_secret_value(fixture: &mut Fixture) {
         assert_in_order(&trace, &["it may quote a secret value"]);
         assert_lacks(&trace, &PASSWORD);
     }
+}
+
+async fn secret_that_is_taken_for_a_patch_is_not_quoted(fixture: &mut Fixture) {
+    fixture.cluster.ok("POST", CONFIG_MAPS, &json!({"metadata": {"name": "patched"}})).await;
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "stringData": {"password": PASSWORD[0]}});
+    let headers =
+        [("authorization", TOKEN), ("audit-id", "slip"), ("content-type", "application/merge-patch+json")];
+
+    let patch = request("PATCH", &format!("{CONFIG_MAPS}/patched"), &headers, secret.to_string());
+    assert_in_order(fixture.cluster.client.send(patch).await.unwrap().text(), &[PASSWORD[0]]);
+    assert_lacks(&fixture.trace_of("slip").await, &PASSWORD);
 }
 
 async fn forbidden_request_has_its_reason(fixture: &mut Fixture) {

@@ -21,7 +21,7 @@ pub struct Schema {
     pub(super) shares: u32,
     pub(super) seats: Arc<Seats>,
     /// `None` if the level has no queues.
-    queue_lengths: Option<OnceLock<Histogram>>,
+    queue_lengths: Option<Histogram>,
     /// Each series exists from its first use.
     running: OnceLock<RunningMetrics>,
     queued: OnceLock<[Gauge; 2]>,
@@ -46,14 +46,14 @@ impl Schema {
         level: Arc<Level>,
         seats: Arc<Seats>,
     ) -> Schema {
-        let schema = Schema {
+        let mut schema = Schema {
             uid: spec.uid.clone(),
             level_uid: level_spec.uid.clone(),
             spec,
             level,
             shares: level_spec.shares,
             seats,
-            queue_lengths: level_spec.queuing.map(|_| OnceLock::new()),
+            queue_lengths: None,
             running: OnceLock::new(),
             queued: OnceLock::new(),
             waits: OnceLock::new(),
@@ -63,6 +63,8 @@ impl Schema {
         // Dashboards must show an empty queue as 0, also if no request has ever waited in it.
         if level_spec.queuing.is_some() {
             schema.add_queued(0);
+            schema.queue_lengths =
+                Some(histogram!("apiserver_flowcontrol_request_queue_length_after_enqueue", schema.labels()));
         }
         schema
     }
@@ -113,9 +115,7 @@ impl Schema {
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
     pub(super) fn record_requests_ahead(&self, ahead: usize) {
         if let Some(lengths) = &self.queue_lengths {
-            let register =
-                || histogram!("apiserver_flowcontrol_request_queue_length_after_enqueue", self.labels());
-            lengths.get_or_init(register).record((ahead + 1) as f64);
+            lengths.record((ahead + 1) as f64);
         }
     }
 

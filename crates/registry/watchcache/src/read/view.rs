@@ -8,6 +8,7 @@ use crate::error::{Error, Result};
 use crate::freshness::Freshness;
 use crate::reflector::{Reflector, ReflectorStatus};
 use crate::resource::{ResourceCache, Snapshot};
+use pintle_flowcontrol::RequestUsage;
 use pintle_storage::{ClusterIndex, ClusterRevision, KeyRange, Revision, Storage};
 use std::sync::Arc;
 use std::time::Duration;
@@ -143,8 +144,15 @@ impl ResourceView {
         match self.context.storage.revision_now() {
             Some(revision) => Ok(revision),
             // Boxed, because this future is a part of every request.
-            None => Ok(Box::pin(self.context.current_revision.revision()).await?),
+            None => Box::pin(self.revision_of_storage()).await,
         }
+    }
+
+    /// Requests share one call, which runs in no request's task. So each of them notes its own wait.
+    async fn revision_of_storage(&self) -> Result<Revision> {
+        let usage = RequestUsage::current();
+        let _waiting = usage.as_ref().map(|usage| usage.storage.begin());
+        Ok(self.context.current_revision.revision().await?)
     }
 
     /// Waits until the cache has loaded the resource, and has every change up to `revision`.

@@ -4,7 +4,7 @@
 use super::stale_series::StaleSeries;
 use crate::background::storage_metrics::stored_built_in;
 use crate::background::work_queue::observe_work_queues;
-use ::metrics::{Key, Label, counter, gauge};
+use ::metrics::{Key, Label, counter, gauge, histogram};
 use futures_util::FutureExt;
 use pintle_admission::webhook_type;
 use pintle_config::{FeatureGates, Gate};
@@ -63,6 +63,7 @@ fn create_series(server: &Server) {
         let labels = EndpointLabels { verb, scope, dry_run: DryRun::No };
         pods.metrics(&server.monitoring.requests, labels).add_responses(500, 0);
     }
+    drop(histogram!("apiserver_watch_cache_read_wait_seconds", "group" => "", "resource" => "pods"));
 }
 
 #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]

@@ -139,7 +139,9 @@ impl Existing<'_> {
         };
 
         match key.name() {
-            "aggregator_unavailable_apiservice_total" => self.api_services.has(label("name")),
+            "aggregator_unavailable_apiservice_total" | "pintle_extension_request_duration_seconds" => {
+                self.api_services.has(label("name"))
+            }
             "apiserver_crd_conversion_webhook_duration_seconds" => {
                 self.has_conversion_webhook(label("crd_name"))
             }

@@ -120,19 +120,16 @@ pub async fn authenticate(
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Identified, Status> {
-    let identified = identify(authentication, gates, received, warnings).await;
-    let duration = received.measured.arrived.elapsed();
-
-    match identified {
-        Ok(user) => {
-            record_authentication(AuthenticationResult::Success(&user.name), duration);
-            Ok(Identified(user))
-        }
-        Err(failed) => {
-            record_authentication(failed, duration);
-            Err(Status::unauthorized())
-        }
-    }
+    let identified =
+        pintle_calls::measure(identify(authentication, gates, received, warnings), |outcome, _| {
+            let result = match outcome {
+                Some(Ok(user)) => AuthenticationResult::Success(&user.name),
+                Some(Err(failed)) => *failed,
+                None => AuthenticationResult::Error,
+            };
+            record_authentication(result, received.measured.arrived.elapsed());
+        });
+    identified.await.map(Identified).map_err(|_| Status::unauthorized())
 }
 
 /// Upstream: authenticator.Config.New, union.AuthenticateRequest

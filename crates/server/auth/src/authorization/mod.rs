@@ -39,7 +39,6 @@ use pintle_identity::{ANONYMOUS, MASTERS, User};
 use pintle_meta::Status;
 use std::fmt;
 use std::sync::Arc;
-use tokio::time::Instant;
 
 /// Audit annotation with the decision: `allow` or `forbid`.
 const DECISION: &str = "authorization.k8s.io/decision";
@@ -254,10 +253,12 @@ pub async fn authorize(authorization: &Authorization, request: Acting) -> Result
     let Acting { received, user, .. } = request;
     let attributes = Attributes::of_request(&user, &received.info);
 
-    let begun = Instant::now();
     // Impersonation has checked the constraint for the request itself.
-    let evaluation = authorization.evaluate_for_user(&attributes).await;
-    record_authorization(metric_result(&evaluation), begun.elapsed());
+    let evaluation =
+        pintle_calls::measure(authorization.evaluate_for_user(&attributes), |evaluation, duration| {
+            record_authorization(evaluation.map_or(AuthorizationResult::Error, metric_result), duration);
+        })
+        .await;
     authorization.trace(received.stages.tracer(), "authorization", &attributes, &evaluation);
 
     match evaluation {

@@ -336,7 +336,7 @@ fn period_of(span: &Span) -> Period {
 
 /// The error of a bucket may quote its credentials, so only the log has it.
 pub(crate) fn archive_failure(error: Error) -> Status {
-    tracing::warn!(%error, "reading the archive for a request failed");
+    tracing::warn!(%error, "reading the archive or the history of the members failed");
 
     let text = match error {
         Error::Bucket(_) | Error::Refused(_) => "a request to the bucket has failed".to_owned(),

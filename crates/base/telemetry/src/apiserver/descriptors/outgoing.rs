@@ -3,7 +3,7 @@
 use super::MetricType::{Counter, Gauge, Histogram};
 use super::Stability::Alpha;
 use super::requests::REQUEST_SECONDS;
-use super::{Descriptor, new};
+use super::{Descriptor, new, ours};
 
 const REST_CLIENT_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
 const EGRESS_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.5, 2.5, 12.5];
@@ -106,6 +106,12 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "operation",
         "resource",
     ]),
+    ours(
+        "pintle_extension_request_duration_seconds",
+        Histogram(REST_CLIENT_SECONDS),
+        "Time until an extension API server has responded, by APIService and code. A request that is given up has 504.",
+    )
+    .with_labels(&["code", "name"]),
     new(
         "rest_client_request_duration_seconds",
         Histogram(REST_CLIENT_SECONDS),

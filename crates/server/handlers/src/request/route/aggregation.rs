@@ -5,7 +5,9 @@
 mod trace;
 
 use super::{front_proxy, known_apis};
+use crate::request::termination::GIVEN_UP;
 use crate::server::Server;
+use metrics::histogram;
 use pintle_auth::Authorized;
 use pintle_catalog::custom::is_true;
 use pintle_meta::Status;
@@ -45,7 +47,8 @@ pub(super) fn extension_of(server: &Server, path: &str) -> Result<Option<Arc<Ext
     Ok(None)
 }
 
-/// Sends the request to the extension server, and streams its response.
+/// Sends the request to the extension server, and streams its response. As in kube-apiserver, it is not in
+/// `apiserver_request_total`, so it has a metric of its own.
 ///
 /// # Errors
 /// Those of [`front_proxy::request`] and [`front_proxy::response`].
@@ -54,21 +57,38 @@ pub(super) async fn proxy(
     extension: Arc<Extension>,
     request: Authorized,
 ) -> Result<Response, Status> {
+    pintle_calls::measure(forward(server, &extension, request), |outcome, duration| {
+        let code = match outcome {
+            Some(Ok(response)) => response.status().as_u16(),
+            Some(Err(status)) => status.code,
+            None => GIVEN_UP,
+        };
+        let labels = [("code", code.to_string()), ("name", extension.name.to_string())];
+        histogram!("pintle_extension_request_duration_seconds", &labels).record(duration);
+    })
+    .await
+}
+
+async fn forward(
+    server: Arc<Server>,
+    extension: &Extension,
+    request: Authorized,
+) -> Result<Response, Status> {
     let stages = Arc::clone(&request.received.stages);
     let (forwarded, client) = front_proxy::request(&server, *request.received)?;
-    if !extension.is_available() && !is_available_now(&server, &extension).await {
-        trace::unavailable(stages.tracer(), &extension);
+    if !extension.is_available() && !is_available_now(&server, extension).await {
+        trace::unavailable(stages.tracer(), extension);
         return Ok(response::text(503, "service unavailable\n"));
     }
 
-    let step = trace::begin(stages.tracer(), &extension);
+    let step = trace::begin(stages.tracer(), extension);
     let waiting = pintle_flowcontrol::wait_for_webhook();
     let response = extension.send(&request.user, forwarded).await;
     drop(waiting);
     let response = match response {
         Ok(response) => response,
         Err(why) => {
-            trace::failed(step, &extension, &why);
+            trace::failed(step, extension, &why);
             return Ok(response::text(503, format!("error trying to reach service: {why}\n")));
         }
     };

@@ -21,6 +21,17 @@ pub(crate) fn begin(ctx: &WriteContext) {
     ctx.tracer().writes(object, ctx.subresource());
 }
 
+/// Errors quote all of a patched document. It has the values of a Secret if the manifest of one was taken for the patch.
+pub(crate) fn patch_result(ctx: &WriteContext, patched: &Value) {
+    if patched.kind() == "Secret" && ctx.endpoint.document_kind().kind != "Secret" {
+        ctx.tracer().quotes(|| ObjectRef {
+            resource: GroupResource::new("", "secrets"),
+            namespace: ctx.namespace.clone(),
+            name: Str::new(),
+        });
+    }
+}
+
 /// Records that the body of the request makes no object. An apply reports most of these errors with 500, so the
 /// response does not tell their stage. 404 and 409 are about the live object, and belong to other stages.
 pub(crate) fn invalid_document(ctx: &WriteContext, status: &Status) {

@@ -2,8 +2,8 @@
 
 use super::apply::ApplyConfiguration;
 use crate::request::write::attempt::{self, UpdatedObjectInfo};
-use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{FieldValidation, OptionsKind, WriteOptions};
+use crate::request::write::context::{WriteContext, trace};
 use crate::request::write::scale;
 use crate::request::write::stages::decode::{
     PathStart, conversion_error, defaulted, has_type, nested_schema_error, no_conversion, other_version,
@@ -164,6 +164,7 @@ fn patched(
         Patch::Strategic(patch) => patch::strategic::apply(before, patch, schema),
     };
     let patched = patched.map_err(PatchError::into_status)?;
+    trace::patch_result(ctx, &patched);
 
     let Decoded { mut value, strict } = decode_patched(ctx, patch, &patched)?;
     let strict_errors = [&parsed.strict_errors[..], &strict].concat();

@@ -1,17 +1,23 @@
 // The filters of the timeline. They are in the address: #timeline?namespace=shop&user=jane&minutes=60
 
 // A time as a row shows it. Groups: the day, the minute, the second and its fraction.
-const UNTIL_PATTERN = /^(?:before )?(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d)(:\d\d(\.\d{3})?)? ?(?:UTC|Z)?$/;
+const UNTIL_PATTERN = /^(?:before )?(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d)(:\d\d(\.\d{3})?)? ?(?:UTC|Z|\+00:00)?$/;
 
-/** @type {() => TimelineFilter} Also fills the fields. */
+// The address that the fields were last written to, or filled from.
+let addressOfFields = "";
+
+/** @type {() => TimelineFilter} Fills the fields if the address has come from elsewhere. Otherwise, somebody may be typing. */
 function readTimelineFilter() {
-  const parameters = parametersInAddress();
   const { namespace, user, minutes, until, controllers } = byId("timeline-filters").elements;
-  for (const field of [namespace, user, minutes, until]) {
-    field.value = parameters.get(field.name) ?? "";
+  if (location.hash !== addressOfFields) {
+    addressOfFields = location.hash;
+    const parameters = parametersInAddress();
+    for (const field of [namespace, user, minutes, until]) {
+      field.value = parameters.get(field.name) ?? "";
+    }
+    minutes.value ||= "60";
+    controllers.checked = parameters.has("controllers");
   }
-  minutes.value ||= "60";
-  controllers.checked = parameters.has("controllers");
 
   const end = parseUntil(until.value.trim());
   const since = Math.min(end, Date.now()) - minutes.value * 60_000;
@@ -42,6 +48,7 @@ function writeTimelineFilter() {
     }
   }
   location.hash = `timeline?${parameters}`;
+  addressOfFields = location.hash;
 }
 
 byId("timeline-filters").addEventListener("change", writeTimelineFilter);
