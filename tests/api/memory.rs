@@ -205,9 +205,14 @@ async fn unread_watches_encode_no_more_events_than_the_budget_holds() {
     eventually!(server.log().contains("connections closed to free memory")).await;
     until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
 
-    // 16 fit in the budget, and 5 in the window of the client. Three more threads may have asked for room before that.
+    // 16 fit in the budget, and 5 in the window of the client. All threads of one operation may find the last room at once.
+    // For each core, there is an active one, and one in a long poll.
+    fn events_max() -> f64 {
+        let cores = u32::try_from(std::thread::available_parallelism().unwrap().get()).unwrap();
+        f64::from(16 + 5 + 2 * cores)
+    }
     let encoded = r#"apiserver_watch_events_total{group="",resource="configmaps",version="v1"}"#;
-    until_metric(&server, encoded, |events| (1.0..=24.0).contains(&events)).await;
+    until_metric(&server, encoded, |events| (1.0..=events_max()).contains(&events)).await;
 }
 
 #[tokio::test]
