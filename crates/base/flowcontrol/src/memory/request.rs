@@ -183,6 +183,11 @@ impl RequestMemory {
     /// Asks whether a response without a reservation, such as a watch, may produce its next piece. If not, it
     /// has to ask again later: unsent data is either read by then, or the monitor closes its connections.
     pub fn may_produce(&self) -> bool {
+        // A connection frees its memory before all of its responses have ended. They would take it for nobody.
+        if self.connection.is_closed() {
+            return false;
+        }
+
         let budget = self.budget();
         let unsent = budget.unsent.load(Relaxed);
         if unsent <= budget.unsent_allowance() {
