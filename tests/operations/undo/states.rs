@@ -4,6 +4,7 @@ use super::plans::{config_map, revision_of, send_as_controller, start_dev, start
 use super::*;
 use flate2::{Compression, write::GzEncoder};
 use pintle_meta::base64;
+use pintle_testkit::eventually;
 use pintle_tests::released;
 use std::io::Write;
 
@@ -156,6 +157,8 @@ async fn time_before_the_creation_of_the_cluster_is_no_gap() {
     let dev = &mut start(Arc::new(Directory::new()), &["--no-archive"]).await;
     let path = format!("{CONFIG_MAPS}/a");
     let created = dev.ok("POST", CONFIG_MAPS, &config_map("a")).await;
+    // A server does not know the times of the changes in its first second.
+    eventually!(run_as(dev, "kubeconfig", "history configmap/a --at 0s").await.code == Some(0)).await;
     send_as(dev, "ci", "PATCH", &path, &json!({"data": {"a": "2"}})).await;
     // As for a tenant of storage that was compacted before the tenant came.
     let system = dev.ok("GET", &format!("{NAMESPACES}/kube-system"), "").await;
