@@ -246,7 +246,8 @@ impl ControlPlane {
         Process::stop_all(Vec::from_iter(self.members.pop()), Signal::TERM, STOP_TIMEOUT).await?;
         tokio::fs::remove_dir_all(self.path(name)).await?;
 
-        self.members.push(self.spawn_member(pintle, name, flags)?);
+        let flags = [flags.as_slice(), &["--replace-lost-member=true".to_owned()]].concat();
+        self.members.push(self.spawn_member(pintle, name, &flags)?);
         Ok(())
     }
 
