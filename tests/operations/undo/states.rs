@@ -443,6 +443,31 @@ async fn existing_volume_is_only_ever_made_safer() {
 }
 
 #[tokio::test]
+async fn stateful_set_is_not_scaled_down_if_that_deletes_claims() {
+    let dev = &mut start_dev().await;
+    let sets = "/apis/apps/v1/namespaces/default/statefulsets";
+    let labels = json!({"app": "db"});
+    let template =
+        json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+
+    for (policy, name, replicas) in [("Retain", "safe", 1), ("Delete", "erasing", 2)] {
+        let spec = json!({
+            "replicas": 1, "selector": {"matchLabels": labels}, "template": template,
+            "persistentVolumeClaimRetentionPolicy": {"whenScaled": policy},
+        });
+        let since =
+            revision_of(&dev.ok("POST", sets, &json!({"metadata": {"name": name}, "spec": spec})).await);
+        let path = format!("{sets}/{name}");
+        let edit = json!({"spec": {"replicas": 2, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Retain"}}});
+        send_as(dev, "ci", "PATCH", &path, &edit).await;
+
+        let output = run_as(dev, "kubeconfig", &format!("revert --user ci --since {since} --apply")).await;
+        assert_eq!(output.stdout.contains("it would delete the claims"), policy == "Delete", "{output:?}");
+        assert_eq!(dev.ok("GET", &path, "").await["spec"]["replicas"].as_int(), Some(replicas), "{policy}");
+    }
+}
+
+#[tokio::test]
 async fn volume_or_disk_of_somebody_else_is_named() {
     let dev = &mut start_dev().await;
     let claims = format!("{NAMESPACES}/default/persistentvolumeclaims");

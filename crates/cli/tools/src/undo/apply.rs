@@ -323,8 +323,8 @@ async fn update(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
         .ok_or_else(|| StepError::Refused("somebody has deleted it meanwhile".to_owned()))?;
 
     let undone = edits::undo(undone_edits, &live, target.args.choices.conflicts());
-    if !volumes::allows_update(&step.former, &live, &undone.object) {
-        return Err(StepError::Refused(volumes::NOT_EDITED.to_owned()));
+    if let Some(obstacle) = volumes::obstacle_to_update(&step.former, &live, &undone.object) {
+        return Err(StepError::Refused(obstacle.to_owned()));
     }
     step.mismatch = undone.conflict();
     step.live = Some(

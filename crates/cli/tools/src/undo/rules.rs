@@ -54,7 +54,7 @@ const GITOPS_MARKS: [(&str, &str); 4] = [
     ("helm.toolkit.fluxcd.io/name", "Flux"),
 ];
 const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
-const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
+pub(super) const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
 const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 
 /// Annotation of an undeleted Namespace, with the UID of the deleted one. It is a part of the create, so an

@@ -30,14 +30,20 @@ pub(super) fn retain(volume: &mut Step) {
 pub(super) const NOT_EDITED: &str =
     "a volume is never set back, because that could erase its data or take it from another claim";
 
-/// Whether `live` may be updated to `wanted`. That is so for all objects but volumes.
-pub(super) fn allows_update(former: &Former, live: &Value, wanted: &Value) -> bool {
-    if !former.is("PersistentVolume") {
-        return true;
+/// Why the update from `live` to `wanted` is not made: it could erase the data of a volume.
+pub(super) fn obstacle_to_update(former: &Former, live: &Value, wanted: &Value) -> Option<&'static str> {
+    if former.is("PersistentVolume") {
+        let mut retained = live.clone();
+        rules::set(&mut retained, &RECLAIM_POLICY, "Retain".into());
+        return (*wanted != retained).then_some(NOT_EDITED);
     }
-    let mut retained = live.clone();
-    rules::set(&mut retained, &RECLAIM_POLICY, "Retain".into());
-    *wanted == retained
+
+    let replicas = |set: &Value| set["spec"]["replicas"].as_int();
+    let loses_pods =
+        replicas(wanted) < replicas(live) || wanted["spec"]["ordinals"] != live["spec"]["ordinals"];
+    let deletes_claims = wanted.text_at(&["spec", rules::CLAIM_POLICY, "whenScaled"]) == "Delete";
+    (former.is("StatefulSet") && loses_pods && deletes_claims)
+        .then_some("it is not set back, because it would delete the claims of the Pods that it loses")
 }
 
 /// Names the existing volumes that have the CSI disk of a restored one. Only the user knows whether they may share it.
