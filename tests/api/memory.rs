@@ -3,6 +3,7 @@
 //! unread for a second, as a test on a starved machine may.
 
 use crate::fixtures::CONFIG_MAPS;
+use futures_util::future::join_all;
 use http_body_util::BodyExt;
 use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, Tls, request};
@@ -18,6 +19,9 @@ const LIGHT: &str = "Bearer light";
 const ONLY_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 /// Number of responses of 1 MB that are more than the window of a client's connection, and less than the budget.
 const GETS: usize = 10;
+/// A request waits for a quarter of its timeout.
+const SHORT_WAIT: &str = "?timeout=8s";
+const WAITING: &str = "pintle_memory_waiting_requests";
 const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -44,9 +48,13 @@ async fn get(server: &Apiserver, token: &str, path: &str) -> Reply {
 
 /// Creates a ConfigMap, and returns the status code.
 async fn create(server: &Apiserver, token: &str, body: String) -> u16 {
+    create_with(server, token, "", body).await
+}
+
+async fn create_with(server: &Apiserver, token: &str, query: &str, body: String) -> u16 {
     let format = if body.starts_with('{') { "application/json" } else { "application/yaml" };
     let headers = [("authorization", token), ("content-type", format), ("accept", ONLY_METADATA)];
-    let post = request("POST", CONFIG_MAPS, &headers, body);
+    let post = request("POST", &format!("{CONFIG_MAPS}{query}"), &headers, body);
     server.connect(Protocol::H2).await.send(post).await.unwrap().status
 }
 
@@ -71,36 +79,61 @@ async fn until_metric(server: &Apiserver, name: &str, condition: fn(f64) -> bool
     .await;
 }
 
-/// Announces a body of 1 MB for the heavy user, and sends none of it. Returns the connection, and the head of the
-/// first response: 100 if the server waits for the body.
-async fn announce_body(server: &Apiserver) -> (Tls, String) {
+/// Announces a body of 1 MB for the heavy user, and sends none of it.
+async fn announce_body(server: &Apiserver, query: &str) -> Tls {
     let mut connection = server.tls("http/1.1").await;
     let head = format!(
-        "POST {CONFIG_MAPS} HTTP/1.1\r\nhost: localhost\r\nauthorization: {HEAVY}\r\n\
+        "POST {CONFIG_MAPS}{query} HTTP/1.1\r\nhost: localhost\r\nauthorization: {HEAVY}\r\n\
          content-type: application/json\r\ncontent-length: 1000000\r\nexpect: 100-continue\r\n\r\n"
     );
     connection.write_all(head.as_bytes()).await.unwrap();
+    connection
+}
 
+/// The head of the next response: 100 once the server has the memory for an announced body.
+async fn response_head(connection: &mut Tls) -> String {
     let mut response = String::new();
     while !response.ends_with("\r\n\r\n") {
         response.push(timeout(TIMEOUT, connection.read_u8()).await.unwrap().unwrap().into());
     }
-    (connection, response)
+    response
+}
+
+/// Announces bodies until one waits for memory. Returns the connections of the others, and that of this one.
+async fn fill_budget(server: &Apiserver) -> (Vec<Tls>, Tls) {
+    let mut admitted = Vec::new();
+    loop {
+        let mut connection = announce_body(server, "").await;
+        tokio::select! {
+            head = response_head(&mut connection) => assert!(head.starts_with("HTTP/1.1 100 "), "{head}"),
+            () = until_metric(server, WAITING, |count| count >= 1.0) => return (admitted, connection),
+        }
+        admitted.push(connection);
+        assert!(admitted.len() < 16, "the bodies are larger than the budget");
+    }
+}
+
+#[tokio::test]
+async fn request_waits_for_memory_and_goes_on_when_it_is_released() {
+    let server = start().await;
+    let (admitted, mut waiting) = fill_budget(&server).await;
+    assert!(admitted.len() >= 2, "it waits although there is room");
+    assert_eq!(create(&server, LIGHT, config_map("light", 1000)).await, 201);
+
+    drop(admitted);
+    let head = response_head(&mut waiting).await;
+    assert!(head.starts_with("HTTP/1.1 100 "), "{head}");
+    until_metric(&server, WAITING, |count| count == 0.0).await;
+    until_metric(&server, "pintle_memory_rejected_requests_total", |count| count == 0.0).await;
 }
 
 #[tokio::test]
 async fn heaviest_flow_gets_429_while_others_go_on() {
     let server = start().await;
-    let mut waiting = Vec::new();
-    let rejection = loop {
-        let (connection, response) = announce_body(&server).await;
-        if !response.starts_with("HTTP/1.1 100 ") {
-            break response;
-        }
-        waiting.push(connection);
-        assert!(waiting.len() < 16, "the bodies are larger than the budget");
-    };
-    assert!(waiting.len() >= 2, "rejected while there was room: {rejection}");
+    let (mut waiting, last) = fill_budget(&server).await;
+    waiting.push(last);
+
+    let rejection = response_head(&mut announce_body(&server, SHORT_WAIT).await).await;
     assert!(rejection.starts_with("HTTP/1.1 429 "), "{rejection}");
     for header in ["retry-after: ", "x-kubernetes-pf-flowschema-uid: ", "x-kubernetes-pf-prioritylevel-uid: "]
     {
@@ -109,8 +142,8 @@ async fn heaviest_flow_gets_429_while_others_go_on() {
 
     // On a starved machine, the waiting writes may have timed out.
     eventually!(every = POLL_INTERVAL, {
-        waiting.push(announce_body(&server).await.0);
-        create(&server, HEAVY, config_map_with_aliases()).await == 429
+        waiting.push(announce_body(&server, "").await);
+        create_with(&server, HEAVY, SHORT_WAIT, config_map_with_aliases()).await == 429
     })
     .await;
 
@@ -130,14 +163,14 @@ async fn object_without_room_to_be_decoded_is_not_deleted_as_corrupt() {
     let metadata = json!({"name": "held", "finalizers": ["a.b/c"]});
     let with_finalizer = json!({"metadata": metadata, "data": {"text": "x".repeat(1_000_000)}});
     assert_eq!(create(&server, TOKEN, with_finalizer.to_string()).await, 201);
-    let path = format!("{CONFIG_MAPS}/held");
+    let path = format!("{CONFIG_MAPS}/held{SHORT_WAIT}");
 
     // While there is room, this is an ordinary delete, and the finalizer keeps the object.
     let headers = [("authorization", HEAVY), ("content-type", "application/json"), ("accept", ONLY_METADATA)];
     let options = r#"{"ignoreStoreReadErrorWithClusterBreakingPotential":true}"#;
     let mut waiting = Vec::new();
     eventually!(every = POLL_INTERVAL, {
-        waiting.push(announce_body(&server).await.0);
+        waiting.push(announce_body(&server, "").await);
         let delete = request("DELETE", &path, &headers, options);
         let reply = server.connect(Protocol::H2).await.send(delete).await.unwrap();
 
@@ -145,6 +178,29 @@ async fn object_without_room_to_be_decoded_is_not_deleted_as_corrupt() {
         reply.status == 429
     })
     .await;
+}
+
+#[tokio::test]
+async fn writes_that_together_need_several_budgets_all_succeed() {
+    let server = start().await;
+    // Each is charged 8 MB once its aliases are resolved, and starts again if that does not fit.
+    let writes = (0..8).map(|number| {
+        let body = config_map_with_aliases().replace("name: aliases", &format!("name: aliases-{number}"));
+        create(&server, HEAVY, body)
+    });
+    assert_eq!(join_all(writes).await, [201; 8]);
+}
+
+#[tokio::test]
+async fn many_readers_of_one_large_document_are_all_served() {
+    let server = start().await;
+    let expected = get(&server, HEAVY, "/openapi/v3/api/v1").await.body;
+    assert!(expected.len() > 500_000);
+
+    for reply in join_all((0..60).map(|_| get(&server, HEAVY, "/openapi/v3/api/v1"))).await {
+        assert_eq!(reply.status, 200);
+        assert!(reply.body == expected);
+    }
 }
 
 #[tokio::test]

@@ -56,7 +56,7 @@ pub enum Rejection {
     TimeOut,
     /// Its client gave up while it waited.
     Cancelled,
-    /// The memory budget was used up, and its flow was among the heaviest.
+    /// It waited too long for memory, or too many requests waited for it.
     Memory,
 }
 
@@ -76,7 +76,7 @@ impl Rejection {
 /// What a request waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// A seat, or its turn on a processor.
+    /// A seat, memory, or its turn on a processor.
     Queue,
     /// A webhook, or another server outside of the control plane.
     Webhook,
@@ -210,19 +210,25 @@ pub async fn wait_for_client<T>(read: impl Future<Output = T>) -> T {
         return body;
     }
     let Some(usage) = RequestUsage::current() else { return read.await };
+    usage.without_seat(Wait::Client, read).await
+}
 
-    let ticket = usage.ticket.get();
-    if let Some(ticket) = ticket {
-        ticket.park();
+impl RequestUsage {
+    /// Returns the seat of the request while `waiting` runs, and waits for another one afterwards.
+    pub(crate) async fn without_seat<T>(&self, wait: Wait, waiting: impl Future<Output = T>) -> T {
+        let ticket = self.ticket.get();
+        if let Some(ticket) = ticket {
+            ticket.park();
+        }
+
+        let measured = self.wait_for(wait);
+        let outcome = waiting.await;
+        drop(measured);
+
+        if let Some(ticket) = ticket {
+            let _measured = self.wait_for(Wait::Queue);
+            ticket.resume_in_turn().await;
+        }
+        outcome
     }
-
-    let waiting = usage.wait_for(Wait::Client);
-    let body = read.await;
-    drop(waiting);
-
-    if let Some(ticket) = ticket {
-        let _waiting = usage.wait_for(Wait::Queue);
-        ticket.resume_in_turn().await;
-    }
-    body
 }

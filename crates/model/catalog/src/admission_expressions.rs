@@ -272,7 +272,8 @@ fn namespace_type() -> Type {
 /// Upstream: validating.TypeChecker.declType
 pub fn type_of_kind(kind: &str, schema: &Arc<Struct>) -> Type {
     let Some(open) = schema.open() else { return of_struct(kind, schema) };
-    let Some(declared) = open.structural().and_then(|structural| declared_type(structural, true)) else {
+    let compiled = open.compiled();
+    let Some(declared) = compiled.structural().and_then(|structural| declared_type(structural, true)) else {
         return Type::Dyn;
     };
     let Type::Object(members) = declared.ty_named(kind.to_owned()) else { return Type::Dyn };

@@ -32,7 +32,7 @@ pub use webhook_client::{WebhookClient, WebhookError, WebhookRetry};
 
 /// Constructors of responses.
 pub mod response {
-    pub use crate::server::response::{bytes, chunks, empty, text, whole, without_body};
+    pub use crate::server::response::{bytes, empty, text, whole, without_body};
 }
 
 /// WebSocket handshake and messages.

@@ -40,6 +40,26 @@ pub struct Received {
 }
 
 impl Received {
+    /// The same request for a handler that starts again. Its memory has the body, once that has been read.
+    #[must_use]
+    pub fn again(&self) -> Received {
+        Received {
+            audit_id: self.audit_id.clone(),
+            info: self.info.clone(),
+            query: self.query.clone(),
+            head: Arc::clone(&self.head),
+            body: self.body.without_data(),
+            client: self.client.clone(),
+            arrived: self.arrived,
+            annotations: Arc::clone(&self.annotations),
+            audit: self.audit.clone(),
+            measured: Arc::clone(&self.measured),
+            usage: Arc::clone(&self.usage),
+            deadline: self.deadline,
+            stages: Arc::clone(&self.stages),
+        }
+    }
+
     /// Path and query as the client sent them.
     pub fn target(&self) -> Cow<'_, str> {
         match self.head.extensions.get::<LongTarget>().map(LongTarget::parts) {

@@ -3,7 +3,7 @@
 
 use crate::storage_errors::{cache_status, undecodable_status};
 use futures_util::FutureExt;
-use parking_lot::RwLock;
+use pintle_cache::Cache;
 use pintle_catalog::catalog;
 use pintle_meta::{Status, Str, Value};
 use pintle_schema::protobuf::{Envelope, decode_part, numbers};
@@ -11,10 +11,8 @@ use pintle_schema::resource::{Scope, Storage, Version};
 use pintle_schema::{FieldMask, Resource, form};
 use pintle_storage::Revision;
 use pintle_watchcache::{
-    CachedView, Caches, ClockMap, Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot,
-    WatchCache,
+    CachedView, Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot, WatchCache,
 };
-use std::hash::Hash;
 use std::sync::Arc;
 
 /// Maximum [size](decoded_size) of the decoded objects of a resource.
@@ -143,13 +141,13 @@ impl CachedResource {
     /// # Errors
     /// 500 if the stored bytes are not an object of this resource.
     pub fn object(&self, entry: &Entry) -> Result<Arc<Value>, Status> {
-        if let Some(object) = entry.id().and_then(|id| self.decoded.get(id)) {
+        if let Some(object) = entry.id().and_then(|id| self.decoded.get(&id)) {
             return Ok(object);
         }
 
         let object = Arc::new(self.decode(entry)?);
         if let Some(id) = entry.id() {
-            self.decoded.keep(id, decoded_size(entry), Arc::clone(&object));
+            self.decoded.insert(id, decoded_size(entry), Arc::clone(&object));
         }
         Ok(object)
     }
@@ -184,32 +182,9 @@ impl CachedResource {
     }
 }
 
-/// Cache of what was computed from the entries of the watch cache.
-///
-/// Values by the ID of their watch cache entry, which stands for one object at one resource version. When
-/// their total size reaches the maximum, those that are not read make room. They also leave after some
-/// minutes. If values depend on more than the entry, the key `K` has that, too.
-#[derive(Debug)]
-pub struct EntryMemo<T, K = u64>(Arc<RwLock<ClockMap<K, Arc<T>>>>);
-
-impl<T: Send + Sync + 'static, K: Clone + Eq + Hash + Send + Sync + 'static> EntryMemo<T, K> {
-    /// Empty cache with this maximum size, in bytes. It becomes one of `caches`.
-    pub fn new(caches: &Caches, name: &'static str, size_max: usize) -> EntryMemo<T, K> {
-        let values = Arc::new(RwLock::new(ClockMap::new(size_max)));
-        caches.add(name, &values);
-        EntryMemo(values)
-    }
-
-    /// The value that was kept for an entry, unless it has been evicted since.
-    pub fn get(&self, entry: K) -> Option<Arc<T>> {
-        self.0.read().get(&entry).cloned()
-    }
-
-    /// Keeps the value of an entry. `size` is its memory, in bytes.
-    pub fn keep(&self, entry: K, size: usize, value: Arc<T>) {
-        self.0.write().insert(entry, size, value);
-    }
-}
+/// Cache of what was computed from the entries of the watch cache, by the ID of the entry. That stands for one object at
+/// one resource version. If values depend on more than the entry, the key `K` has that, too.
+pub type EntryMemo<T, K = u64> = Cache<K, Arc<T>>;
 
 /// Object on whose existence something cached depends.
 ///
@@ -248,23 +223,4 @@ impl CachedResource {
 fn created(view: &ResourceView, key: &[u8]) -> Option<Revision> {
     let found = view.get(key, Freshness::Any).now_or_never()?.ok()?;
     found.entry.map(|entry| entry.create_revision())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn full_cache_evicts_one_value_that_is_not_read() {
-        let memo: EntryMemo<u64> = EntryMemo::new(&Caches::default(), "numbers", 10);
-        for entry in 0..5 {
-            memo.keep(entry, 2, Arc::new(entry));
-            memo.keep(entry, 2, Arc::new(entry));
-        }
-        assert_eq!(memo.get(0).as_deref(), Some(&0));
-
-        memo.keep(5, 2, Arc::new(5));
-        let kept: Vec<u64> = (0..=5).filter_map(|entry| memo.get(entry)).map(|value| *value).collect();
-        assert_eq!(kept, [0, 2, 3, 4, 5]);
-    }
 }

@@ -8,6 +8,7 @@ mod cached_resource;
 mod cluster_services;
 mod conversion;
 mod crds;
+mod openapi;
 mod peers;
 mod placements;
 mod served;
@@ -23,12 +24,13 @@ pub use cached_resource::{
     CachedResource, EntryMemo, ObjectInUse, decode_built_in, decode_entry, decoded_size, indexed_field,
 };
 pub use cluster_services::{ClientConfigError, ClusterServices, ServiceError, ServicePort};
-pub use conversion::{ConversionTable, Conversions};
+pub use conversion::{ConversionTable, Conversions, Reads};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd};
+pub use openapi::{
+    Document, DocumentReader, Documents, Encoding, ExtensionDocuments, Index, OpenApiGenerator,
+};
 pub use peers::{PeerClient, PeerError, PeerKey, Peers, ServedBy};
 pub use placements::Placements;
-pub use served::{
-    CustomGroups, Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion,
-};
+pub use served::{CustomGroups, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};
 pub use storage_errors::{cache_status, no_memory_status, storage_status, stored_status, undecodable_status};
 pub use synced_revision::SyncedRevision;

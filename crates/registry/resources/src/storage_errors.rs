@@ -19,7 +19,7 @@ pub fn cache_status(error: CacheError) -> Status {
             Status::service_unavailable(unreachable.to_string()).retry_after(1)
         }
         CacheError::Storage(error) => storage_status(&error),
-        CacheError::Conversion(reason) => Status::unclassified(reason.to_string()),
+        CacheError::Conversion(status) => *status,
         damaged @ CacheError::Damaged(_) => Status::unclassified(damaged.to_string()),
         undecryptable @ CacheError::Undecryptable { .. } => Status::internal(undecryptable.to_string()),
     }

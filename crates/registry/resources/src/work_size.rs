@@ -2,7 +2,9 @@
 
 use pintle_meta::Value;
 use pintle_meta::value::INDENTED_LEVELS_MAX;
+use pintle_schema::types::OpenSchema;
 use pintle_schema::{Resource, form};
+use serde::de::IgnoredAny;
 
 /// Copies of an object that a write keeps at once: as received, decoded, in a review for a webhook, encoded
 /// for storage, and in the response.
@@ -13,6 +15,8 @@ const VALUE_BYTES: usize = 128;
 const SMALL_OBJECT: usize = 4 * 1024;
 /// Bytes of an encoded small object for each of its values.
 const SMALL_OBJECT_BYTES_PER_VALUE: usize = 8;
+/// Values up to which the quick count will do, although it includes the punctuation in strings.
+const FEW_VALUES: usize = 16 * 1024;
 /// Bytes whose values are counted together. Their number fits in a `u8`.
 const COUNTED_AT_ONCE: usize = 128;
 
@@ -25,8 +29,15 @@ pub fn of_stored(resource: &Resource, stored: &[u8]) -> usize {
 /// into 32 MiB.
 pub fn of_defaults(resource: &Resource, stored: &[u8]) -> usize {
     let version = if resource.is_custom() { form::custom_version(resource, stored) } else { None };
-    let schema = version.and_then(|version| version.schema.open()?.structural());
-    COPIES * schema.map_or(0, |schema| schema.defaults_size_max(count_values(stored)))
+    let Some(compiled) = version.and_then(|version| version.schema.open()).map(OpenSchema::compiled) else {
+        return 0;
+    };
+    COPIES * compiled.structural().map_or(0, |schema| schema.defaults_size_max(count_values(stored)))
+}
+
+/// Memory for the work on the schema of a CRD, in bytes.
+pub(crate) fn of_schema(schema: &OpenSchema) -> usize {
+    COPIES * schema.length() + VALUE_BYTES * (schema.length() / SMALL_OBJECT_BYTES_PER_VALUE)
 }
 
 /// Memory for the work on an encoded object, in bytes.
@@ -39,7 +50,31 @@ pub fn of_encoded(encoded: &[u8]) -> usize {
 /// A megabyte may be one string or half a million values, so the bytes that can begin a value are counted: punctuation in
 /// JSON and YAML, tags and lengths in protobuf.
 fn count_values(encoded: &[u8]) -> usize {
-    encoded.chunks(COUNTED_AT_ONCE).map(count_value_starts).sum()
+    let starts = encoded.chunks(COUNTED_AT_ONCE).map(count_value_starts).sum();
+    if starts <= FEW_VALUES || serde_json::from_slice::<IgnoredAny>(encoded).is_err() {
+        return starts;
+    }
+    count_json_values(encoded)
+}
+
+/// Counts the keys and values of valid JSON, whose strings can't hide any.
+fn count_json_values(json: &[u8]) -> usize {
+    let mut count = 0;
+    let mut bytes = json.iter();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b',' | b':' | b'[' | b'{' => count += 1,
+            b'"' => skip_string(&mut bytes),
+            _ => {}
+        }
+    }
+    count
+}
+
+fn skip_string(bytes: &mut std::slice::Iter<'_, u8>) {
+    while bytes.find(|byte| matches!(byte, b'"' | b'\\')) == Some(&b'\\') {
+        bytes.next();
+    }
 }
 
 fn count_value_starts(chunk: &[u8]) -> usize {
@@ -73,6 +108,17 @@ pub fn of_indentation(stored: &[u8]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn punctuation_counts_unless_it_is_in_a_string_of_json() {
+        let text = r#"{\"a\": [1, 2], \"b\": \"\\\\\"},"#.repeat(10_000);
+        let json = format!(r#"{{"data":["{text}",0]}}"#);
+        assert_eq!(count_values(json.as_bytes()), 4);
+
+        // In YAML, this quotation mark begins no string.
+        let yaml = format!(r#"{{a: 'x"', b: [{}0]}}"#, "0,".repeat(50_000));
+        assert!(count_values(yaml.as_bytes()) > 50_000);
+    }
 
     #[test]
     fn many_small_values_cost_more_than_one_string() {

@@ -11,7 +11,6 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use tokio::time::Instant;
 
-use crate::caches::fair_limit;
 use crate::resource::{ResourceCache, Usage};
 
 /// 1/128 of a budget is freed at a time, so that a full budget does not trigger a search with every change.
@@ -169,4 +168,32 @@ impl Budget {
 /// Bytes that are freed at a time in one resource when `limit` is exceeded.
 pub(crate) fn step(limit: usize) -> usize {
     (limit / STEP).clamp(1, STEP_BYTES_MAX)
+}
+
+/// Max-min fairness: small sizes stay as they are, and the others share the rest of `total` equally.
+pub(crate) fn fair_limit(mut sizes: Vec<usize>, total: usize) -> usize {
+    sizes.sort_unstable();
+
+    let mut rest = total;
+    let mut limit = total;
+    for (position, size) in sizes.iter().enumerate() {
+        limit = rest / (sizes.len() - position);
+        if *size > limit {
+            break;
+        }
+        rest -= size;
+    }
+    limit
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn largest_shrink_first_and_may_grow_into_the_rest() {
+        for (total, expected) in [(1000, 940), (160, 100), (140, 80), (90, 40), (15, 5), (0, 0)] {
+            assert_eq!(fair_limit(vec![100, 10, 50], total), expected, "{total}");
+        }
+    }
 }

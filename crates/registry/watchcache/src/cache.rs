@@ -4,7 +4,6 @@
 mod cluster;
 
 use crate::budget::Budget;
-use crate::caches::{Cache, CacheSize, Caches};
 use crate::config::{Config, ResourceConfig};
 use crate::context::CacheContext;
 use crate::encodings::Encodings;
@@ -14,6 +13,7 @@ use crate::reflector::{Reflector, missing_values};
 use crate::resource::ResourceCache;
 use bytes::Bytes;
 use parking_lot::RwLock;
+use pintle_cache::{CacheSize, Caches};
 use pintle_storage::{ClusterIndex, Revision, StorageClusters, is_custom_prefix};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub struct WatchCache {
     reloaded: Notify,
     budget: Arc<Budget>,
     config: Config,
-    encodings: Arc<Encodings>,
+    encodings: Encodings,
     caches: Caches,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -88,9 +88,8 @@ impl WatchCache {
         assert!(config.storage_prefix.ends_with('/'), "keys are split at the slash after the storage prefix");
         assert!(config.page_size > 0 && config.pages_in_flight > 0, "loading needs pages");
 
-        let encodings = Arc::new(Encodings::new(config.encodings_bytes));
         let caches = Caches::default();
-        caches.add("encodings", &encodings);
+        let encodings = Encodings::new(&caches, config.encodings_bytes);
 
         let budget = Arc::new(Budget::new(config.ring_bytes, config.checkpoint_bytes));
         let contexts =

@@ -1,82 +1,59 @@
 //! Cache of encoded objects, shared by all readers and watchers.
 
-use crate::caches::{Cache, CacheSize};
-use crate::clock_map::ClockMap;
 use crate::entry::Entry;
 use bytes::Bytes;
-use foldhash::fast::RandomState;
-use parking_lot::Mutex;
+use pintle_cache::{Cache, CacheSize, Caches};
 use pintle_meta::Str;
 use pintle_storage::Revision;
-use std::hash::{BuildHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 
-/// Number of shards, each with its own lock. A power of two.
+/// Number of shards, each with its own lock.
 const SHARDS: usize = 32;
+/// An encoding may take this fraction (1/n) of the cache.
+const LARGEST_SHARE: usize = 32;
 
 /// Estimated overhead of an encoding: two copies of the key, the slot, and allocation headers.
 const OVERHEAD: usize = 256;
 
-type Shard = ClockMap<EncodingKey, Bytes>;
-
-/// Cache of encoded objects with a memory limit. An encoding that is larger than its shard is not cached.
+/// Cache of encoded objects with a memory limit.
 ///
 /// An encoding that is in use never expires, so it may depend only on its [`EncodingKey`] and on the server's
 /// flags. Tables have ages, and are not cached.
 #[derive(Debug)]
 pub struct Encodings {
-    shards: Box<[Mutex<Shard>]>,
-    hasher: RandomState,
+    cache: Cache<EncodingKey, Bytes>,
+    length_max: usize,
 }
 
 impl Encodings {
-    /// Creates a cache that holds `bytes`, including overhead.
-    pub fn new(bytes: usize) -> Encodings {
-        let shards = (0..SHARDS).map(|_| Mutex::new(Shard::new(bytes / SHARDS))).collect();
-        Encodings { shards, hasher: RandomState::default() }
+    /// Creates a cache that holds `bytes`, including overhead. It becomes one of `caches`.
+    pub(crate) fn new(caches: &Caches, bytes: usize) -> Encodings {
+        let cache = Cache::with_shards(caches, "encodings", bytes, SHARDS);
+        Encodings { cache, length_max: bytes / LARGEST_SHARE }
     }
 
     /// Returns the cached encoding.
     pub fn get(&self, key: &EncodingKey) -> Option<Bytes> {
-        self.shard(key).lock().get(key).cloned()
+        self.cache.get(key)
     }
 
     /// Caches an encoding that is expensive to make.
     pub fn put(&self, key: EncodingKey, encoding: Bytes) {
-        self.shard(&key).lock().insert(key, OVERHEAD + encoding.len(), encoding);
+        if encoding.len() <= self.length_max {
+            self.cache.insert(key, OVERHEAD + encoding.len(), encoding);
+        }
     }
 
     /// Caches a copy of the encoding that consists of `parts`, unless others that are in use would have to go.
     pub fn offer(&self, key: EncodingKey, parts: &[&[u8]]) {
         let length: usize = parts.iter().map(|part| part.len()).sum();
-        self.shard(&key).lock().offer(key, OVERHEAD + length, || Bytes::from(parts.concat()));
-    }
-
-    fn shard(&self, key: &EncodingKey) -> &Mutex<Shard> {
-        // Upper bits, as the maps in the shards use the lower ones.
-        let hash = self.hasher.hash_one(key) >> 32;
-        &self.shards[hash as usize % SHARDS]
-    }
-}
-
-impl Cache for Encodings {
-    fn size(&self) -> CacheSize {
-        let mut size = CacheSize::default();
-        for shard in &self.shards {
-            size += shard.lock().size();
-        }
-        size
-    }
-
-    fn set_limit(&self, bytes: usize) {
-        for shard in &self.shards {
-            shard.lock().set_limit(bytes / SHARDS);
+        if length <= self.length_max {
+            self.cache.offer(key, OVERHEAD + length, || Bytes::from(parts.concat()));
         }
     }
 
-    fn drop_unused(&self) {
-        for shard in &self.shards {
-            shard.lock().age();
-        }
+    pub(crate) fn size(&self) -> CacheSize {
+        self.cache.size()
     }
 }
 

@@ -1,7 +1,8 @@
-//! Errors of reads and watches. They carry no HTTP status: the API server converts them.
+//! Errors of reads and watches. The API server converts them to a status.
 
 use std::sync::Arc;
 
+use pintle_meta::Status;
 use pintle_storage::Revision;
 
 use crate::entry::Entry;
@@ -10,7 +11,7 @@ use crate::entry::Entry;
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// Why a read or watch failed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Error {
     /// The cache did not reach the requested revision before the timeout.
     #[error("Too large resource version: {requested}, current: {current}")]
@@ -35,9 +36,9 @@ pub enum Error {
     /// Storage returned an error.
     #[error(transparent)]
     Storage(#[from] pintle_storage::Error),
-    /// The [`Converter`](crate::Converter) of a list failed, for this reason.
-    #[error("{0}")]
-    Conversion(Arc<str>),
+    /// The [`Converter`](crate::Converter) of a list failed with this status.
+    #[error("{}", .0.message)]
+    Conversion(Box<Status>),
     /// A requested object cannot be decrypted. The text of the encryption layer names its key.
     #[error("{0}")]
     Undecryptable(Arc<str>),

@@ -37,10 +37,9 @@
 
 mod budget;
 mod cache;
-mod caches;
-mod clock_map;
 mod config;
 mod context;
+mod conversion;
 mod encodings;
 mod entry;
 mod error;
@@ -59,9 +58,8 @@ mod ttl_cache;
 mod watch;
 
 pub use cache::{ClusterCache, Fence, Placement, ResourceStats, Stats, WatchCache};
-pub use caches::{Cache, CacheSize, Caches};
-pub use clock_map::ClockMap;
 pub use config::{Config, ResourceConfig, SeparatePrefix, Timing};
+pub use conversion::{ConversionQueue, Converter};
 pub use encodings::{EncodingKey, Encodings};
 pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId, Unreadable, selectable_text};
 pub use error::{Error, Result};
@@ -70,9 +68,8 @@ pub use filter::{Filter, LabelHint};
 pub use freshness::Freshness;
 pub use informer::{Informer, InformerError};
 pub use observer::{StorageList, StorageObserver};
-pub use read::{
-    CachedView, Converter, Count, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView,
-};
+pub use pintle_cache::{CacheSize, Caches};
+pub use read::{CachedView, Count, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
 pub use resource::Snapshot;
 pub use ttl_cache::TtlCache;
 pub use watch::{EncodedEvent, Start, WatchRequest, WatchScope, Watcher};

@@ -182,8 +182,9 @@ async fn webhook_for_all_resources_keeps_only_the_served_ones() {
         "status":{"acceptedNames":{"plural":"tabs","singular":"tab","kind":"Tab","listKind":"TabList"},
         "conditions":[{"type":"Established","status":"True"}]}}"#;
     let source: custom::CrdSource = Arc::new(|| parse(crd).unwrap());
-    let resources =
-        [1, 2].map(|generation| Arc::new(custom::resource(&source(), generation, &source).unwrap()));
+    let resources = [1, 2].map(|generation| {
+        Arc::new(custom::resource(&source(), generation, &source, &Default::default()).unwrap())
+    });
     for resource in &resources {
         cluster.create(resource).await.unwrap();
     }

@@ -215,9 +215,11 @@ async fn event_that_is_still_being_encoded_at_shutdown_is_stored() {
 async fn response_in_chunks_stays_complete() {
     let log = Log::start("chunks", "{level: RequestResponse}");
     let record = log.audit.open(&mut received("/openapi/v2"), Some(&bob())).unwrap();
-    let chunks = [r#"{"paths":{"#, "}}"].map(bytes::Bytes::from);
+    let chunks = [r#"{"paths":{"#, "}}"].map(|chunk| Ok(http_body::Frame::data(bytes::Bytes::from(chunk))));
+    let body =
+        pintle_transport::Body::streamed(http_body_util::StreamBody::new(futures_util::stream::iter(chunks)));
 
-    let sent = record.responded(response::chunks(200, "application/json", Arc::new(chunks))).await;
+    let sent = record.responded(response::bytes(200, "application/json", "").map(|_| body)).await;
 
     assert_eq!(sent.into_body().collect().await.unwrap().to_bytes(), r#"{"paths":{}}"#);
     assert_eq!(log.events().await.last().unwrap().text_at(&["stage"]), "ResponseComplete");

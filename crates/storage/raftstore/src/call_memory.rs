@@ -133,7 +133,7 @@ impl CallMemory {
     /// As [`reserve`](Self::reserve).
     pub(crate) fn reserve_range(&self, bytes: usize) -> Result<(), NoMemory> {
         self.reserve(Part::Response, bytes)?;
-        if CallMemory::is_large(bytes) { self.admit(Part::Values, bytes, usize::MAX) } else { Ok(()) }
+        if CallMemory::is_large(bytes) { self.admit(Part::Range, bytes, usize::MAX) } else { Ok(()) }
     }
 
     /// Reserves the buffer of a watch stream for a message of this size in bytes.

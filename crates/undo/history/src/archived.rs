@@ -81,7 +81,7 @@ impl Host for ArchivedHistory {
         Ok(())
     }
 
-    async fn in_served_version(&self, _: &ResourceEndpoint, object: Value) -> Value {
-        object
+    async fn in_served_version(&self, _: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
+        Ok(object)
     }
 }

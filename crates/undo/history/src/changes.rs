@@ -47,7 +47,7 @@ pub(crate) async fn of_object(request: &HistoryRequest<'_>) -> Result<ChangesRep
     while count < versions.len() && report.changes.len() < shown_max {
         let earlier = versions.get(count + 1);
         let change =
-            describe(request, &source, location, earlier, &versions[count], Detail::WholeObjects).await;
+            describe(request, &source, location, earlier, &versions[count], Detail::WholeObjects).await?;
         report.changes.extend(change);
         count += 1;
     }
@@ -202,7 +202,7 @@ pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesRepo
         }
 
         let change =
-            describe(request, &source, location, earlier.as_ref(), &record, Detail::OnlyUpdates).await;
+            describe(request, &source, location, earlier.as_ref(), &record, Detail::OnlyUpdates).await?;
         if let Some(change) = change {
             report.changes.push(change);
             existed_at.push(earlier.map_or(start, |earlier| earlier.create_revision.max(start)));

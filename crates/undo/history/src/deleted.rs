@@ -187,7 +187,7 @@ async fn add_root(
     report.revision = revision;
     report.time = source.time_of(revision).await?;
     let object = decode(request, root, &record).await?;
-    report.objects.push(deleted_object(request, root, object).await);
+    report.objects.push(deleted_object(request, root, object).await?);
     Ok(())
 }
 
@@ -382,7 +382,7 @@ async fn add_contents(
             Some(record) if is_visible => match request.objects.decode(location, record).await {
                 Ok(object)
                     if matches!(contents, Contents::Owned(_)) && !may_depend(root, location, &object) => {}
-                Ok(object) => report.objects.push(deleted_object(request, location, object).await),
+                Ok(object) => report.objects.push(deleted_object(request, location, object).await?),
                 Err(error) if matches!(contents, Contents::Owned(_)) => {
                     add_unknown_dependents(report, format!("{} can't be read: {error}.", location.title()));
                 }
@@ -445,15 +445,15 @@ async fn deleted_object(
     request: &HistoryRequest<'_>,
     location: Location<'_>,
     object: Value,
-) -> DeletedObject {
-    let json = request.whole(location, object).await;
-    DeletedObject {
+) -> Result<DeletedObject, Status> {
+    let json = request.whole(location, object).await?;
+    Ok(DeletedObject {
         plural: location.plural.to_owned(),
         is_custom: location.is_custom(),
         json,
         namespace: location.namespace.to_owned(),
         namespace_identity: None,
-    }
+    })
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use crate::source::Source;
 use pintle_archive::Record;
 use pintle_context::changed_parts;
 use pintle_meta::value::{INDENTED_LEVELS_MAX, to_json};
-use pintle_meta::{Object, ObjectMut, Value};
+use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_reports::history::{ChangeAction, ObjectChange};
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(crate) async fn describe(
     earlier: Option<&Record>,
     record: &Record,
     detail: Detail,
-) -> Option<ObjectChange> {
+) -> Result<Option<ObjectChange>, Status> {
     let earlier = earlier.filter(|earlier| {
         !earlier.is_deletion() && (record.is_deletion() || earlier.create_revision == record.create_revision)
     });
@@ -63,12 +63,12 @@ pub(crate) async fn describe(
     };
     if action == ChangeAction::Changed && earlier.is_none() {
         change.problem = Some("the version before it is not available".to_owned());
-        return Some(change);
+        return Ok(Some(change));
     }
 
     let (before, after) = match decode_both(request, location, earlier, record).await {
         Ok(both) => both,
-        Err(error) => return Some(ObjectChange { problem: Some(error.to_string()), ..change }),
+        Err(error) => return Ok(Some(ObjectChange { problem: Some(error.to_string()), ..change })),
     };
     change.managers = managers(&before, &after);
 
@@ -76,7 +76,7 @@ pub(crate) async fn describe(
     if action == ChangeAction::Changed {
         let matters_for_undo = request.query.flag("objects") && has_other_applied_fields(&before, &after);
         if shown(&before, shows_status) == shown(&after, shows_status) && !matters_for_undo {
-            return None;
+            return Ok(None);
         }
         if before.deletion_timestamp().is_none() && after.deletion_timestamp().is_some() {
             change.action = ChangeAction::Terminating;
@@ -85,16 +85,16 @@ pub(crate) async fn describe(
 
     if request.query.flag("objects") {
         if earlier.is_some() {
-            change.before = Some(request.whole(location, before).await);
+            change.before = Some(request.whole(location, before).await?);
         }
         if !record.is_deletion() {
-            change.after = Some(request.whole(location, after).await);
+            change.after = Some(request.whole(location, after).await?);
         }
     } else if action == ChangeAction::Changed || detail == Detail::WholeObjects {
         let masks_secret = location.is_secret() && !request.query.flag("secrets");
         change.diff = diff_of(&before, &after, shows_status, masks_secret);
     }
-    Some(change)
+    Ok(Some(change))
 }
 
 /// An apply of the values that an object has already makes its user a manager of them, and a revert must leave them alone.

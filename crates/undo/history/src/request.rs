@@ -54,7 +54,10 @@ pub trait Host: Send + Sync {
     fn reserve(&self, bytes: usize) -> Result<(), Status>;
 
     /// A stored custom object in a version that is served, if it can be converted.
-    async fn in_served_version(&self, endpoint: &ResourceEndpoint, object: Value) -> Value;
+    ///
+    /// # Errors
+    /// 429 if there is no memory for the conversion.
+    async fn in_served_version(&self, endpoint: &ResourceEndpoint, object: Value) -> Result<Value, Status>;
 }
 
 pub(crate) struct HistoryRequest<'a> {
@@ -150,16 +153,16 @@ impl HistoryRequest<'_> {
     }
 
     /// A whole object in JSON, in a form that a client can send back to the server.
-    pub(crate) async fn whole(&self, location: Location<'_>, mut object: Value) -> String {
+    pub(crate) async fn whole(&self, location: Location<'_>, mut object: Value) -> Result<String, Status> {
         if location.is_secret() && !self.query.flag("secrets") {
             mask_secret(&mut object, "(hidden)");
         }
         if let Some(endpoint) = location.endpoint
             && location.is_custom()
         {
-            object = self.host.in_served_version(endpoint, object).await;
+            object = self.host.in_served_version(endpoint, object).await?;
         }
-        String::from_utf8_lossy(&to_json(&object)).into_owned()
+        Ok(String::from_utf8_lossy(&to_json(&object)).into_owned())
     }
 }
 

@@ -1,8 +1,10 @@
 //! Custom resources with several versions, and conversion by webhooks that are healthy, slow, dead or wrong.
 
 mod admission;
+mod batches;
 mod calls;
 mod managers;
+mod reservations;
 mod versions;
 
 use super::object_schema;
@@ -213,7 +215,7 @@ async fn objects_that_wait_for_a_webhook_count_against_the_memory_budget() {
 
     let get = async || {
         let mut connection = cluster.server.connect(Protocol::H2).await;
-        connection.get(&format!("{V2}/one"), &[("authorization", TOKEN)]).await.status
+        connection.get(&format!("{V2}/one?timeout=12s"), &[("authorization", TOKEN)]).await.status
     };
     let (first_status, _, _) = futures_util::future::select_all((0..4).map(|_| Box::pin(get()))).await;
     assert_eq!(first_status, 429);
@@ -235,7 +237,7 @@ async fn defaults_of_writes_that_wait_for_a_webhook_count_against_the_memory_bud
 
     let patch = async |name: usize| {
         let mut connection = cluster.server.connect(Protocol::H2).await;
-        connection.send_as_admin("PATCH", &format!("{V2}/{name}"), "{}").await.status
+        connection.send_as_admin("PATCH", &format!("{V2}/{name}?timeout=12s"), "{}").await.status
     };
     let patches = (0..12).map(|name| Box::pin(patch(name)));
     let (first_status, _, _) = futures_util::future::select_all(patches).await;

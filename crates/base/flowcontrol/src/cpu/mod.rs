@@ -16,7 +16,6 @@
 //!   body must do that, because it runs on a worker.
 //! - A read or a body takes a [`WorkPermit`] before it decodes an object. That moves it to the request threads.
 //! - A write awaits [`yield_to_cohort`] between its stages.
-//! - Work for another thread goes through [`spawn_blocking`], so that the request pays for it.
 //!
 //! A request is received and authenticated before its flow is known, so a burst delays others by that time.
 
@@ -36,7 +35,7 @@ pub use body::BodyCpu;
 pub use events::EventTurn;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
-pub use slice::{check_slice, count_sent, spawn_blocking, yield_to_cohort, yield_while_busy};
+pub use slice::{check_slice, count_sent, yield_to_cohort, yield_while_busy};
 pub use threads::{NeedsThread, RequestThreads, ThreadsOfRequest, WorkPermit};
 
 use std::time::Duration;

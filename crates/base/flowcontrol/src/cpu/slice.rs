@@ -6,7 +6,6 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tokio::task::JoinError;
 use tokio::task::coop::{has_budget_remaining, poll_proceed};
 use tokio::time::Instant;
 
@@ -26,7 +25,6 @@ struct Slice {
     needs_turn: bool,
     has_cohort: bool,
     has_yielded_to_cohort: bool,
-    blocking_time: Duration,
 }
 
 /// Result of one poll, and what it has used.
@@ -34,7 +32,7 @@ struct Slice {
 pub(super) struct Polled<T> {
     pub(super) result: Poll<T>,
     pub(super) ended: Instant,
-    /// CPU time, with that of blocking work whose result the poll has taken.
+    /// CPU time.
     pub(super) cost: Duration,
     /// Number of calls of [`check_slice`].
     pub(super) items: u32,
@@ -64,7 +62,6 @@ pub(super) fn run<T>(now: Instant, end: Instant, poll: impl FnOnce() -> Poll<T>)
         needs_turn: false,
         has_cohort: false,
         has_yielded_to_cohort: false,
-        blocking_time: Duration::ZERO,
     };
     let _restore = Restore(CURRENT.replace(Some(slice)));
 
@@ -77,7 +74,7 @@ pub(super) fn run<T>(now: Instant, end: Instant, poll: impl FnOnce() -> Poll<T>)
     Polled {
         result,
         ended,
-        cost: cost + slice.blocking_time,
+        cost,
         items: slice.items,
         has_more: slice.has_more || !has_budget_remaining(),
         needs_turn: slice.needs_turn,
@@ -175,24 +172,6 @@ pub async fn yield_to_cohort() {
         Poll::Pending
     })
     .await;
-}
-
-/// Like tokio's `spawn_blocking`, and the request pays for the CPU time.
-///
-/// # Errors
-/// If the work panics, or the runtime shuts down.
-pub async fn spawn_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, JoinError> {
-    let measured = tokio::task::spawn_blocking(|| {
-        let stopwatch = Stopwatch::start(Instant::now());
-        let result = work();
-        (result, stopwatch.stop(Instant::now()))
-    });
-    let (result, cost) = measured.await?;
-
-    update(|slice| slice.blocking_time += cost);
-    Ok(result)
 }
 
 /// Wall time from which a measurement is corrected.

@@ -187,13 +187,14 @@ async fn connection_yields_after_256_kib() {
 }
 
 #[tokio::test]
-async fn request_pays_for_its_polls_and_blocking_work_but_not_for_sleep() {
+async fn request_pays_for_its_polls_but_not_for_sleep() {
     let cpu = CpuScheduler::for_current_runtime();
     let usage = usage_of(&flow("user"));
     let work = async {
         spin(Duration::from_millis(3));
         std::thread::sleep(Duration::from_millis(200));
-        spawn_blocking(|| spin(Duration::from_millis(3))).await.unwrap();
+        tokio::task::yield_now().await;
+        spin(Duration::from_millis(3));
     };
 
     request(&cpu, &usage, work).await;

@@ -4,6 +4,7 @@
 //! So the heaviest flow is always rejected first, and no request has to look at the other flows.
 
 use super::connection::Connections;
+use super::queue::Queue;
 use super::shared::SharedData;
 use crate::Flow;
 use parking_lot::Mutex;
@@ -32,6 +33,10 @@ pub struct MemoryBudget {
     pub(super) used_of_margin: AtomicUsize,
     /// Part of the charges that waits for clients without a reservation.
     pub(super) unsent: AtomicUsize,
+    /// Part of the charges that belongs to requests which wait for memory.
+    pub(super) held_by_waiters: AtomicUsize,
+    /// Notified when there may be more room, while requests wait.
+    pub(super) released: Notify,
     /// Its lock is taken before that of a request.
     pub(super) shared: SharedData,
     /// Whether a response had to wait for room since the monitor last looked.
@@ -52,6 +57,7 @@ pub struct MemoryBudget {
 #[derive(Debug, Default)]
 pub struct MemoryAccount {
     pub(super) held: AtomicUsize,
+    pub(super) queue: Queue,
 }
 
 /// The budget has no room for this flow.
@@ -82,6 +88,8 @@ impl Default for MemoryBudget {
             used: AtomicUsize::new(0),
             used_of_margin: AtomicUsize::new(0),
             unsent: AtomicUsize::new(0),
+            held_by_waiters: AtomicUsize::new(0),
+            released: Notify::new(),
             shared: SharedData::default(),
             has_waiting: AtomicBool::new(false),
             shortfall: AtomicUsize::new(0),
@@ -129,6 +137,14 @@ impl MemoryBudget {
     pub(super) fn resize(&self, capacity: usize, margin: usize) {
         self.margin.store(margin, Relaxed);
         self.capacity.store(capacity, Relaxed);
+        self.wake_waiters();
+    }
+
+    /// Lets the first request of each queue ask again.
+    pub(super) fn wake_waiters(&self) {
+        if self.held_by_waiters.load(Relaxed) > 0 {
+            self.released.notify_waiters();
+        }
     }
 
     /// Wakes the monitor. Only the first call after each of its samples writes anything.
@@ -224,8 +240,12 @@ impl Charge {
 
         replace(&budget.used, self.bytes, bytes);
         replace(&self.flow.memory.held, self.bytes, bytes);
+        let has_shrunk = bytes < self.bytes;
         self.bytes = bytes;
         self.set_in_margin(budget, self.in_margin.min(bytes));
+        if has_shrunk {
+            budget.wake_waiters();
+        }
     }
 
     /// Sets the size and the flow if there is room. Otherwise nothing changes.

@@ -6,6 +6,8 @@
 //! ```
 //! Charges are estimates. The monitor corrects the size of the budget by what the process really uses.
 //!
+//! A request of an API server that finds no room waits in the queue of its flow. A call of a storage member does not.
+//!
 //! Connections are closed, the largest and oldest first, in these cases:
 //!
 //! - Little of the budget is free, or a flow that holds little was rejected: those of the heaviest flows that
@@ -19,6 +21,9 @@
 mod budget;
 mod connection;
 mod monitor;
+mod queue;
+#[cfg(test)]
+mod queue_tests;
 mod request;
 mod shared;
 mod system;
@@ -29,5 +34,5 @@ mod work;
 pub use budget::{MemoryAccount, MemoryBudget, NoMemory};
 pub use connection::{Buffers, ConnectionMemory, OpenConnection};
 pub use monitor::MemoryMonitor;
-pub use request::{HandlerTask, Part, RequestMemory};
+pub use request::{HandlerTask, MemoryWait, Part, RequestMemory};
 pub(crate) use work::WorkMemory;

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 const LIMIT: &str = "pintle_memory_limit_bytes";
 const BUDGET: &str = "pintle_memory_budget_bytes";
 const USED: &str = "pintle_memory_budget_used_bytes";
+pub(super) const WAITING_REQUESTS: &str = "pintle_memory_waiting_requests";
 pub(super) const REJECTED_REQUESTS: &str = "pintle_memory_rejected_requests_total";
 pub(super) const CLOSED_CONNECTIONS: &str = "pintle_memory_closed_connections_total";
 
@@ -204,10 +205,12 @@ fn describe_metrics() {
     describe_gauge!(LIMIT, "Memory limit of the process, in bytes.");
     describe_gauge!(BUDGET, "Memory that requests and connections may take, in bytes.");
     describe_gauge!(USED, "Estimated memory of requests and connections, in bytes.");
+    describe_gauge!(WAITING_REQUESTS, "Requests that wait for memory.");
     describe_counter!(REJECTED_REQUESTS, "Requests that were rejected for lack of memory.");
     describe_counter!(CLOSED_CONNECTIONS, "Connections that were closed for lack of memory.");
 
     // A rate needs a value before the first event.
+    gauge!(WAITING_REQUESTS).increment(0);
     counter!(REJECTED_REQUESTS).increment(0);
     counter!(CLOSED_CONNECTIONS).increment(0);
 }

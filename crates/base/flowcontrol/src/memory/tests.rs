@@ -1,7 +1,7 @@
 //! The rules of the budget, without a clock: the tests inspect and reclaim in place of the monitor.
 
 use super::*;
-use crate::{Flow, Rejection, RequestUsage};
+use crate::Flow;
 use bytes::Bytes;
 use proptest::prelude::*;
 use std::sync::Arc;
@@ -235,16 +235,13 @@ fn request_that_is_larger_than_the_budget_is_served_alone() {
 }
 
 #[test]
-fn rejection_changes_nothing_and_is_reported() {
+fn rejection_changes_nothing() {
     let budget = budget();
     let clients = flood(&budget, &flow("heavy"));
-    let usage = Arc::new(RequestUsage::default());
-    clients[0].request.report_to(&usage);
     let used = budget.used();
 
     assert_eq!(clients[0].request.try_reserve(Part::Body, 50 * MIB), Err(NoMemory));
     assert_eq!(budget.used(), used);
-    assert_eq!(usage.rejection.get(), Some(&Rejection::Memory));
 }
 
 #[test]

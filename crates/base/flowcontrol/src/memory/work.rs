@@ -38,6 +38,7 @@ impl Drop for WorkMemory {
     fn drop(&mut self) {
         if let WorkMemory::InBudget { budget, bytes } = self {
             budget.used.fetch_sub(*bytes, Relaxed);
+            budget.wake_waiters();
         }
     }
 }

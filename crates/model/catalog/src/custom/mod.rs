@@ -14,7 +14,7 @@ mod tests;
 pub use conditions::{
     has_condition, has_current_spec_conditions, is_true, set_condition, set_spec_conditions,
 };
-pub use openapi::{WithCustom, published};
+pub use openapi::{WithCustom, definition_names, published, published_definition};
 pub use response_hash::response_hash;
 
 use crate::cells::flag_at;
@@ -25,7 +25,7 @@ use pintle_schema::resource::{
     Cell, Column, Generation, Lifecycle, NameRule, Names, Propagation, Scope, SelectableField, Storage,
     StrategyFlags, Verb, Verbs, Version,
 };
-use pintle_schema::types::{Field, OpenSchema};
+use pintle_schema::types::{CompiledSchema, Field, OpenSchema, SchemaCache};
 use pintle_schema::{ConversionWebhook, JsonPath, Resource, Strategy, Struct, Type, decode, structural};
 use std::cmp::{Ordering, Reverse};
 use std::sync::{Arc, LazyLock};
@@ -42,8 +42,9 @@ pub type CrdSource = Arc<dyn Fn() -> Value + Send + Sync>;
 /// Types of the objects by version.
 type Schemas = Arc<[(Str, Arc<Struct>)]>;
 
-/// Resource of a CRD in v1; `None` if its names are not accepted. `source` returns the same CRD.
-pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Resource> {
+/// Resource of a CRD in v1; `None` if its names are not accepted. `source` returns the same CRD. `cache` gets
+/// its compiled schemas.
+pub fn resource(crd: &Value, generation: u64, source: &CrdSource, cache: &SchemaCache) -> Option<Resource> {
     if !is_true(crd, "NamesAccepted") && !is_true(crd, "Established") {
         return None;
     }
@@ -60,8 +61,11 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Reso
     let keeps_unknown = flag_at(crd, &["spec", "preserveUnknownFields"]);
     let mut versions: Vec<Version> = Vec::with_capacity(declared.len());
     for (index, version) in declared.iter().enumerate() {
-        let schema =
-            object_type(&names.kind, &group, version.text_at(&["name"]), index, keeps_unknown, source);
+        let source = Arc::clone(source);
+        let read = move || declared_schema(&source(), index);
+        let open =
+            OpenSchema::new(&declared_schema(crd, index), read, keeps_unknown, Arc::clone(&METADATA), cache);
+        let schema = object_type(&names.kind, &group, version.text_at(&["name"]), open);
         versions.push(Version {
             deprecated: deprecation(crd, version, &group),
             ..self::version(version, &group, &names, scope, schema)
@@ -158,23 +162,15 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
     }
 }
 
-/// Type of the objects in the version at `index` of the CRD.
-fn object_type(
-    kind: &str,
-    group: &str,
-    version: &str,
-    index: usize,
-    keeps_unknown: bool,
-    source: &CrdSource,
-) -> Arc<Struct> {
-    let source = Arc::clone(source);
-    let schema = OpenSchema::new(keeps_unknown, Arc::clone(&METADATA), move || {
-        let crd = source();
-        let versions = crd.items_at(&["spec", "versions"]);
-        let schema = versions.get(index).and_then(|version| version.at(&["schema", "openAPIV3Schema"]));
-        schema.cloned().unwrap_or_default()
-    });
+/// `openAPIV3Schema` of the version at `index` of a CRD; null if it has none.
+fn declared_schema(crd: &Value, index: usize) -> Value {
+    let versions = crd.items_at(&["spec", "versions"]);
+    let schema = versions.get(index).and_then(|version| version.at(&["schema", "openAPIV3Schema"]));
+    schema.cloned().unwrap_or_default()
+}
 
+/// Type of the objects of a version.
+fn object_type(kind: &str, group: &str, version: &str, schema: OpenSchema) -> Arc<Struct> {
     let reversed: Vec<&str> = group.rsplit('.').collect();
     let openapi_name = format!("{}.{version}.{kind}", reversed.join("."));
     let ty = Struct::new(kind, "unstructured.Unstructured", openapi_name, false);
@@ -194,9 +190,9 @@ static METADATA: LazyLock<Arc<Struct>> = LazyLock::new(|| {
     decode::in_name_order(fields::definition("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"))
 });
 
-/// Schema of a version; `None` if the CRD has none.
-fn schema_of<'a>(schemas: &'a Schemas, version: &str) -> Option<&'a OpenSchema> {
-    schemas.iter().find(|(name, _)| name == version)?.1.open()
+/// Compiled schema of a version; `None` if the CRD has no such version.
+fn schema_of(schemas: &Schemas, version: &str) -> Option<Arc<CompiledSchema>> {
+    schemas.iter().find(|(name, _)| name == version)?.1.open().map(OpenSchema::compiled)
 }
 
 /// Type of a built-in kind that custom resources use.
@@ -266,7 +262,9 @@ impl Strategy for CustomStrategy {
     }
 
     fn set_defaults(&self, version: &str, object: &mut Value) {
-        if let Some(schema) = schema_of(&self.schemas, version).and_then(OpenSchema::structural) {
+        if let Some(compiled) = schema_of(&self.schemas, version)
+            && let Some(schema) = compiled.structural()
+        {
             // An object that would become too large keeps its missing members.
             let _ = structural::set_defaults(schema, object);
         }

@@ -13,13 +13,14 @@ use std::sync::Arc;
 /// Definition whose members `apiVersion` and `kind` have the descriptions of all types.
 const TYPE_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions";
 
-/// Built-in types, and those of a custom resource.
+/// Built-in types, and those of a custom resource. The definition of its objects is only a stand-in for
+/// [`published_definition`], so that no schema is read.
 #[derive(Debug)]
 pub struct WithCustom<'a> {
     built_in: &'a OpenApiTypes,
     /// Versions by the names of their definitions.
     objects: HashMap<Str, (&'a Resource, &'a Version)>,
-    lists: HashMap<String, (&'a Resource, &'a Version)>,
+    lists: HashMap<Str, (&'a Resource, &'a Version)>,
 }
 
 impl<'a> WithCustom<'a> {
@@ -28,27 +29,48 @@ impl<'a> WithCustom<'a> {
         let mut objects = HashMap::new();
         let mut lists = HashMap::new();
         for version in &resource.versions {
-            let name = &version.schema.openapi_name;
-            let package = name.rsplit_once('.').map_or("", |(package, _)| package);
-            lists.insert(format!("{package}.{}", resource.names.list_kind), (resource, version));
-            objects.insert(name.clone(), (resource, version));
+            let [object, list] = definition_names(resource, version);
+            objects.insert(object, (resource, version));
+            lists.insert(list, (resource, version));
         }
 
         WithCustom { built_in, objects, lists }
     }
+}
 
-    fn kind(&self, resource: &'a Resource, version: &'a Version) -> CustomKind<'_> {
-        let text = |member| self.built_in.describe(TYPE_META, Some(member)).unwrap_or_default();
-        CustomKind {
-            kind: &version.kind,
-            list_kind: &resource.names.list_kind,
-            plural: &resource.names.plural,
-            definition: &version.schema.openapi_name,
-            schema: schema(version),
-            keeps_unknown: version.schema.open().is_some_and(|open| open.keeps_unknown()),
-            selectable_fields: selectable_fields(version).collect(),
-            type_meta: [text("apiVersion"), text("kind")],
-        }
+/// Names of the definitions of an object and of a list.
+pub fn definition_names(resource: &Resource, version: &Version) -> [Str; 2] {
+    let name = &version.schema.openapi_name;
+    let package = name.rsplit_once('.').map_or("", |(package, _)| package);
+    [name.clone(), format!("{package}.{}", resource.names.list_kind).into()]
+}
+
+/// Definition of the objects of a version, for OpenAPI version 3 or 2. This reads the CRD.
+pub fn published_definition(
+    built_in: &OpenApiTypes,
+    resource: &Resource,
+    version: &Version,
+    version_3: bool,
+) -> Value {
+    custom_kind(built_in, resource, version, schema(version)).object(version_3)
+}
+
+fn custom_kind<'a>(
+    built_in: &'a OpenApiTypes,
+    resource: &'a Resource,
+    version: &'a Version,
+    schema: Value,
+) -> CustomKind<'a> {
+    let text = |member| built_in.describe(TYPE_META, Some(member)).unwrap_or_default();
+    CustomKind {
+        kind: &version.kind,
+        list_kind: &resource.names.list_kind,
+        plural: &resource.names.plural,
+        definition: &version.schema.openapi_name,
+        schema,
+        keeps_unknown: version.schema.open().is_some_and(|open| open.keeps_unknown()),
+        selectable_fields: selectable_fields(version).collect(),
+        type_meta: [text("apiVersion"), text("kind")],
     }
 }
 
@@ -64,7 +86,7 @@ fn selectable_fields(version: &Version) -> impl Iterator<Item = &str> {
     fields.filter(|label| !label.starts_with("metadata."))
 }
 
-/// Everything on which the OpenAPI document of a version depends, in JSON.
+/// Everything of a version on which its OpenAPI document depends, in JSON. Of its schema, that is the fingerprint.
 pub fn published(resource: &Resource, version: &Version) -> Vec<u8> {
     let names = [&resource.names.plural, &resource.names.kind, &resource.names.list_kind];
     let texts = names.into_iter().chain([&version.name, &resource.group]).map(|text| text.clone().into());
@@ -75,7 +97,7 @@ pub fn published(resource: &Resource, version: &Version) -> Vec<u8> {
         ("subresources", subresources.collect()),
         ("selectableFields", selectable_fields(version).map(Value::from).collect()),
         ("keepsUnknown", version.schema.open().is_some_and(|open| open.keeps_unknown()).into()),
-        ("schema", schema(version)),
+        ("schema", version.schema.open().map_or(0, |open| open.fingerprint().cast_signed()).into()),
     ]))
 }
 
@@ -109,10 +131,11 @@ impl Types for WithCustom<'_> {
     }
 
     fn ready(&self, definition: &str, version_3: bool) -> Option<Value> {
+        let stand_in = || Value::from([("type", "object".into())]);
         if let Some((resource, version)) = self.objects.get(definition) {
-            return Some(self.kind(resource, version).object(version_3));
+            return Some(custom_kind(self.built_in, resource, version, stand_in()).object(version_3));
         }
         let (resource, version) = self.lists.get(definition)?;
-        Some(self.kind(resource, version).list(version_3))
+        Some(custom_kind(self.built_in, resource, version, stand_in()).list(version_3))
     }
 }

@@ -1,7 +1,7 @@
 //! Hash of the parts of a CRD that affect responses. If it changes, clients have to list the objects again.
 
-use pintle_meta::value::to_json;
-use pintle_meta::{Map, Value};
+use pintle_meta::Value;
+use pintle_meta::value::{to_json, write_json};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Members of a schema that change objects. All others describe or validate them.
@@ -37,37 +37,44 @@ pub fn response_hash(crd: &Value) -> u64 {
         add(Some(&super::is_true(crd, condition).into()));
     }
 
+    let mut shapes = Vec::new();
     for version in crd.items_at(&["spec", "versions"]) {
         let mut version = version.clone();
         let schema = version.take_at(&["schema"]).unwrap_or_default();
         add(Some(&version));
-        add(Some(&shape(schema.get("openAPIV3Schema").unwrap_or(&Value::Null))));
+        write_shape(&schema["openAPIV3Schema"], &mut shapes);
     }
 
+    shapes.hash(&mut hasher);
     hasher.finish()
 }
 
-/// Schema without descriptions and checks of values.
-fn shape(schema: &Value) -> Value {
-    let Value::Map(schema) = schema else { return schema.clone() };
+/// Appends a schema without its descriptions and checks of values, in a notation like JSON.
+fn write_shape(schema: &Value, out: &mut Vec<u8>) {
+    let Value::Map(schema) = schema else { return write_json(schema, out) };
 
-    let mut shaped = Map::new();
+    out.push(b'{');
     for (key, value) in schema.iter() {
         match (key.as_str(), value) {
-            (key, _) if SHAPING.contains(&key) => {
-                shaped.insert(key, value.clone());
-            }
             ("properties", Value::Map(members)) => {
-                let members = members.iter().map(|(name, member)| (name.clone(), shape(member)));
-                shaped.insert("properties", members.collect::<Map>());
+                out.extend_from_slice(b"properties");
+                for (name, member) in members.iter() {
+                    write_json(&name.clone().into(), out);
+                    write_shape(member, out);
+                }
             }
             ("items" | "additionalProperties", value) => {
-                shaped.insert(key.clone(), shape(value));
+                out.extend_from_slice(key.as_bytes());
+                write_shape(value, out);
+            }
+            (key, _) if SHAPING.contains(&key) => {
+                out.extend_from_slice(key.as_bytes());
+                write_json(value, out);
             }
             _ => {}
         }
     }
-    Value::Map(shaped)
+    out.push(b'}');
 }
 
 #[cfg(test)]

@@ -24,7 +24,7 @@ fn tabs(change: impl FnOnce(&mut Value)) -> Option<Resource> {
     change(&mut crd);
 
     let source_crd = crd.clone();
-    resource(&crd, 7, &(Arc::new(move || source_crd.clone()) as CrdSource))
+    resource(&crd, 7, &(Arc::new(move || source_crd.clone()) as CrdSource), &SchemaCache::default())
 }
 
 #[test]

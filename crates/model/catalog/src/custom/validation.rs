@@ -7,7 +7,7 @@ use pintle_meta::{FieldError, Object, Str, Value, names};
 use pintle_schema::Validation;
 use pintle_schema::patch::strategic::go_map_text;
 use pintle_schema::structural::{Scope, validate_embedded_metadata, validate_lists, validate_values};
-use pintle_schema::types::OpenSchema;
+use pintle_schema::types::CompiledSchema;
 use pintle_schema::validation::{
     ErrorList, FieldValue, ValidationContext, nesting, validate_object_meta_update_with_any_finalizer,
     validate_object_meta_with_any_finalizer,
@@ -103,15 +103,15 @@ impl CustomValidation {
     ) {
         nesting(object, old, errors);
 
-        let open =
+        let compiled =
             object.api_version().split_once('/').and_then(|(_, version)| schema_of(&self.schemas, version));
-        if let Some(reason) = open.and_then(OpenSchema::compile_error) {
+        if let Some(reason) = compiled.as_deref().and_then(CompiledSchema::error) {
             let detail = format!("the schema of the CRD does not compile, and must be corrected: {reason}");
             errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", detail));
             return;
         }
 
-        let schema = open.and_then(OpenSchema::structural);
+        let schema = compiled.as_deref().and_then(CompiledSchema::structural);
         if let Some(schema) = schema {
             validate_values(schema, object, old, scope, ctx.gates.min_compatibility_version(), errors);
         }
@@ -130,7 +130,7 @@ impl CustomValidation {
             validate_lists(schema, object, old, errors);
         }
 
-        let Some(rules) = open.and_then(OpenSchema::rules) else { return };
+        let Some(rules) = compiled.as_deref().and_then(CompiledSchema::rules) else { return };
         if errors[errors_before..].iter().any(|error| BLOCKING.contains(&error.kind)) {
             let detail = "some validation rules were not checked because the object was invalid; correct the existing \
                           errors to complete validation";

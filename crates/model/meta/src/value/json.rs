@@ -82,8 +82,8 @@ pub fn check_depth(bytes: &[u8]) -> Result<(), ParseError> {
 }
 
 pub(super) fn check_levels(bytes: &[u8], levels: usize) -> Result<(), ParseError> {
-    // Each level takes at least one byte.
-    if bytes.len() <= levels {
+    // Each level takes an opening bracket. Counting those is many times as fast as following the strings.
+    if bytes.len() <= levels || count_opening_brackets(bytes) <= levels {
         return Ok(());
     }
 
@@ -107,6 +107,14 @@ pub(super) fn check_levels(bytes: &[u8], levels: usize) -> Result<(), ParseError
         }
     }
     Ok(())
+}
+
+/// Includes those in strings.
+fn count_opening_brackets(bytes: &[u8]) -> usize {
+    // Sums of single bytes without branches, so that the compiler uses vector instructions.
+    let count =
+        |chunk: &[u8]| chunk.iter().map(|byte| u8::from((*byte == b'{') | (*byte == b'['))).sum::<u8>();
+    bytes.chunks(128).map(|chunk| usize::from(count(chunk))).sum()
 }
 
 impl<'de> Deserialize<'de> for Value {

@@ -59,9 +59,9 @@ fn apply_schema(
     malformed: MalformedMetadata,
     mut unknown: Option<&mut Vec<String>>,
 ) -> Result<(), DecodeError> {
-    let Some((open, schema)) = ty.open().and_then(|open| Some((open, open.structural()?))) else {
-        return Ok(());
-    };
+    let Some(open) = ty.open() else { return Ok(()) };
+    let compiled = open.compiled();
+    let Some(schema) = compiled.structural() else { return Ok(()) };
 
     if !open.keeps_unknown() {
         prune(schema, value, unknown.as_deref_mut());

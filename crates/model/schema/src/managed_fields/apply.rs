@@ -12,7 +12,7 @@ use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::merge::merge;
 use super::prune::prune;
 use super::set::Node;
-use super::shape::{FieldType, Shape, item_element, items};
+use super::shape::{FieldType, Root, Shape, item_element, items};
 use super::update::created;
 use super::{Comparison, FieldSet, PathElement, fields_of, unowned};
 use crate::decode::sorted;
@@ -149,7 +149,7 @@ fn merge_and_prune(
         && let Some(current) = managers.0.get_mut(&writer)
         && !last_set.fields.is_subset(&current.fields)
     {
-        let unknown = unknown_fields(Shape::Struct(write.schema), &document, &last_set.fields);
+        let unknown = unknown_fields(Root::of(write.schema).shape(), &document, &last_set.fields);
         current.fields = std::mem::take(&mut current.fields).union(unknown);
     }
 
@@ -370,7 +370,7 @@ fn unknown_fields(shape: Shape<'_>, value: &Value, set: &FieldSet) -> FieldSet {
 
     let nodes = match (shape, value) {
         // Custom objects have the same fields in every Kubernetes version.
-        (Shape::Struct(ty), Value::Map(members)) if !ty.is_open() => {
+        (Shape::Struct(ty, _), Value::Map(members)) if !ty.is_open() => {
             let of_field = |node: &Node| {
                 let PathElement::Field(name) = &node.element else { return None };
                 match shape.member(name) {

@@ -4,7 +4,7 @@
 use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::set::Node;
-use super::shape::{FieldType, Shape};
+use super::shape::{FieldType, Root, Shape};
 use super::{Comparison, FieldSet, Versions};
 use crate::form::without_empty;
 use crate::types::Struct;
@@ -288,7 +288,8 @@ fn without_managed_fields(ty: &Struct, object: &Value) -> Option<Map> {
 /// `set` by the current rules of type `ty`: fields below an atomic value become the value itself, and an atomic value
 /// that became granular is dropped. Unknown fields stay. `None` if nothing changes, as for most sets.
 pub(super) fn reconcile(set: &FieldSet, ty: &Struct) -> Option<FieldSet> {
-    let shape = Shape::Struct(ty);
+    let root = Root::of(ty);
+    let shape = root.shape();
     if has_parts_of_atomic(set, shape) { Some(collapse_atomics(set, shape)) } else { None }
 }
 
@@ -324,7 +325,7 @@ pub(super) fn type_at<'a>(shape: Shape<'a>, name: Option<&str>) -> Option<FieldT
     match shape {
         Shape::List(ty) => Some(FieldType::of(&ty.item)),
         Shape::Map(value) => Some(FieldType::of(value)),
-        Shape::Struct(_) => shape.member(name?),
+        Shape::Struct(..) => shape.member(name?),
         Shape::Scalar(_) | Shape::Any => None,
     }
 }

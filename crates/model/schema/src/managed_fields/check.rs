@@ -3,7 +3,7 @@
 //! Errors show values as kube-apiserver prints structured-merge-diff's `value.Value`.
 
 use super::PathElement;
-use super::shape::{FieldType, Scalar, Shape, item_element};
+use super::shape::{FieldType, Root, Scalar, Shape, item_element};
 use crate::patch::strategic::go_map_text;
 use crate::types::{ListMarker, ListType, Struct};
 use crate::yaml::format_float_shortest;
@@ -31,7 +31,7 @@ pub(super) enum Duplicates {
 pub(super) fn check(ty: &Struct, document: &Value, duplicates: Duplicates) -> Result<(), String> {
     let mut errors = TypeErrors { duplicates, path: Vec::with_capacity(16), messages: Vec::new() };
     match document {
-        Value::Map(map) => errors.members(Shape::Struct(ty), map),
+        Value::Map(map) => errors.members(Root::of(ty).shape(), map),
         Value::Null => {}
         other => errors.add(format!("expected map, got {}", unstructured_text(other))),
     }

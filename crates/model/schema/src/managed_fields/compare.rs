@@ -1,7 +1,7 @@
 //! Fields that a write added, modified and removed. Like structured-merge-diff's typed.Compare.
 
 use super::set::Node;
-use super::shape::{self, FieldType, Shape, Unkeyed, item_element, items, unique_items};
+use super::shape::{self, FieldType, Root, Shape, Unkeyed, item_element, items, unique_items};
 use super::{FieldSet, PathElement};
 use crate::decode::special::is_explicit_zero_time;
 use crate::types::{ListType, Struct};
@@ -56,7 +56,7 @@ impl Comparison {
         new_document: NewDocument,
     ) -> Result<Comparison, Incomparable> {
         let mut level = Level { new_document, ..Level::default() };
-        level.members(Shape::Struct(ty), before.as_map(), after.as_map())?;
+        level.members(Root::of(ty).shape(), before.as_map(), after.as_map())?;
         Ok(level.into_comparison())
     }
 }
@@ -176,7 +176,7 @@ impl Level {
                 self.list(ty, before, after)?;
                 Ok(true)
             }
-            Shape::Struct(_) | Shape::Map(_) | Shape::Any => {
+            Shape::Struct(..) | Shape::Map(_) | Shape::Any => {
                 let before = shape::members(Some(old));
                 let after = shape::members(Some(new));
                 if before.is_none() && after.is_none() {
@@ -232,7 +232,7 @@ impl Level {
         }
 
         // Go prints the zero time as null.
-        if let (NewDocument::Decoded, Shape::Struct(ty), Some(Value::Null), Some(new)) =
+        if let (NewDocument::Decoded, Shape::Struct(ty, _), Some(Value::Null), Some(new)) =
             (self.new_document, shape, old, new)
             && ty.field(name).is_some_and(|(_, field)| is_explicit_zero_time(field, new))
         {
@@ -317,7 +317,7 @@ fn child_fields(field_type: FieldType<'_>, value: &Value, origin: NewDocument) -
                 nodes.push(Node { element, member: true, children });
             }
         }
-        (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(members)) => {
+        (shape @ (Shape::Struct(..) | Shape::Map(_) | Shape::Any), Value::Map(members)) => {
             nodes.reserve_exact(members.len());
             for (name, member) in members.iter() {
                 if origin == NewDocument::Decoded && !shape.is_printed(name, member) {

@@ -1,7 +1,7 @@
 //! Fields that a document sets. Like structured-merge-diff's typed.ToFieldSet.
 
 use super::set::Node;
-use super::shape::{FieldType, Shape, item_element, items, unique_items};
+use super::shape::{FieldType, Root, Shape, item_element, items, unique_items};
 use super::{FieldSet, PathElement};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Value};
@@ -9,7 +9,7 @@ use pintle_meta::{Map, Value};
 /// Leaf fields and list items of `document`, which has the type `ty`. A field of another version is a leaf,
 /// so that the struct around it does not count as empty.
 pub fn fields_of(ty: &Struct, document: &Value) -> FieldSet {
-    document.as_map().map(|map| map_fields(Shape::Struct(ty), map)).unwrap_or_default()
+    document.as_map().map(|map| map_fields(Root::of(ty).shape(), map)).unwrap_or_default()
 }
 
 /// Whether the value is a field itself, and the fields below it.
@@ -62,7 +62,7 @@ impl FieldSet {
     /// The set with the structs that have fields below them.
     #[must_use]
     pub(super) fn with_named_fields(&self, ty: &Struct) -> FieldSet {
-        ensure_named_fields_are_members(self, Some(Shape::Struct(ty)))
+        ensure_named_fields_are_members(self, Some(Root::of(ty).shape()))
     }
 }
 

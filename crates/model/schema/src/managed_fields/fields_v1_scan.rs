@@ -4,7 +4,7 @@
 
 use super::change::{ChangedFields, is_atomic, type_at};
 use super::set::Node;
-use super::shape::{FieldType, Shape};
+use super::shape::{FieldType, Root, Shape};
 use super::{FieldSet, PathElement};
 use crate::types::Struct;
 use pintle_meta::{Str, Value};
@@ -24,7 +24,7 @@ pub(super) fn count_written(fields_v1: &Value, ty: &Struct, changed: &ChangedFie
 
     scanner.expect("{")?;
     scanner.fields(Level {
-        shape: Some(Shape::Struct(ty)),
+        shape: Some(Root::of(ty).shape()),
         written: Some(&changed.written),
         removed: Some(&changed.removed),
     })?;

@@ -3,7 +3,7 @@
 
 use super::PathElement;
 use super::check::{Duplicates, check};
-use super::shape::{self, FieldType, Shape, Unkeyed, item_element, items};
+use super::shape::{self, FieldType, Root, Shape, Unkeyed, item_element, items};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ const SINGLE_MAX: usize = 8;
 /// # Errors
 /// A list item has no key.
 pub(super) fn merge(ty: &Struct, live: &Value, config: &Value) -> Result<Option<Value>, Unkeyed> {
-    Ok(match merge_members(Shape::Struct(ty), live.as_map(), config.as_map())? {
+    Ok(match merge_members(Root::of(ty).shape(), live.as_map(), config.as_map())? {
         Merged::Live => None,
         Merged::Other(Some(value)) => Some(value),
         Merged::Other(None) => Some(config.clone()),
@@ -267,7 +267,7 @@ pub fn merge_configuration(ty: &Struct, object: &Value, config: &Value) -> Resul
         .map_err(|error| format!("failed to convert patch object to typed object: {error}"))?;
 
     let mut atomics = Vec::new();
-    find_atomics_below(Shape::Struct(ty), config, "", &mut atomics);
+    find_atomics_below(Root::of(ty).shape(), config, "", &mut atomics);
     if !atomics.is_empty() {
         let atomics = atomics.join(", ");
         return Err(format!(
@@ -292,7 +292,7 @@ fn find_atomics_below(shape: Shape<'_>, value: &Value, path: &str, atomics: &mut
     };
 
     match (shape, value) {
-        (Shape::Struct(_), Value::Map(members)) => {
+        (Shape::Struct(..), Value::Map(members)) => {
             for (name, member) in members.iter().filter(|(name, _)| shape.has_field(name)) {
                 if let Some(field_type) = shape.member(name) {
                     visit(field_type, member, format!("{path}.{name}"));

@@ -4,7 +4,7 @@
 use super::change::{ManagedFieldsError, Write};
 use super::check::{Duplicates, check};
 use super::managers::{ManagedFields, ManagedSet};
-use super::shape::{FieldType, Shape, item_element};
+use super::shape::{FieldType, Root, Shape, item_element};
 use super::{FieldSet, fields_of};
 use crate::structural::Structural;
 use crate::types::{ListType, Struct};
@@ -59,8 +59,9 @@ pub(super) fn prune(
         all_fields(schema, &merged).difference(&all_fields(schema, &pruned)).intersection(&last_set);
     let rest = remove_fields(schema, &merged, &removed, write.kubernetes);
     let rest = write.convert(&rest, version, write.api_version)?;
-    let custom = write.schema.open().and_then(|open| open.structural());
-    Ok(with_applied_nulls(Shape::Struct(write.schema), custom, &rest, config).unwrap_or(rest))
+    let root = Root::of(write.schema);
+    let custom = root.compiled.as_ref().and_then(|compiled| compiled.structural());
+    Ok(with_applied_nulls(root.shape(), custom, &rest, config).unwrap_or(rest))
 }
 
 /// Turns an emptied map or list into null where the apply has null. `None` if there is no such place. For example,
@@ -175,7 +176,7 @@ fn all_fields(schema: &Struct, document: &Value) -> FieldSet {
 /// structured-merge-diff's typed.RemoveItems.
 fn remove_fields(ty: &Struct, document: &Value, set: &FieldSet, version: KubernetesVersion) -> Value {
     match document.as_map() {
-        Some(map) if !set.is_empty() => Value::Map(remove_members(Shape::Struct(ty), map, set, version)),
+        Some(map) if !set.is_empty() => Value::Map(remove_members(Root::of(ty).shape(), map, set, version)),
         _ => document.clone(),
     }
 }
@@ -192,8 +193,8 @@ fn remove_from_value(
             Value::List(remove_items(ty, list, set, version))
         }
         (Shape::List(_) | Shape::Any, Value::List(_)) => Value::List(List::new()),
-        (Shape::Struct(_) | Shape::Map(_), Value::Map(_)) if field_type.is_atomic() => Value::map(),
-        (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(map)) => {
+        (Shape::Struct(..) | Shape::Map(_), Value::Map(_)) if field_type.is_atomic() => Value::map(),
+        (shape @ (Shape::Struct(..) | Shape::Map(_) | Shape::Any), Value::Map(map)) => {
             Value::Map(remove_members(shape, map, set, version))
         }
         _ => value.clone(),

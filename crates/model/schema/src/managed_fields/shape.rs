@@ -4,9 +4,28 @@
 use super::PathElement;
 use super::element::canonical;
 use crate::form::{is_unprinted, without_unprinted_below};
-use crate::types::{Field, ListMarker, ListType, MapMarker, Special, Struct, Type};
+use crate::types::{
+    CompiledSchema, Field, ListMarker, ListType, MapMarker, OpenSchema, Special, Struct, Type,
+};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Map, Value};
+use std::sync::Arc;
+
+/// Type of a whole object. It holds the compiled schema of a custom one, which has the types of its members.
+pub(super) struct Root<'a> {
+    ty: &'a Struct,
+    pub(super) compiled: Option<Arc<CompiledSchema>>,
+}
+
+impl<'a> Root<'a> {
+    pub(super) fn of(ty: &'a Struct) -> Root<'a> {
+        Root { ty, compiled: ty.open().map(OpenSchema::compiled) }
+    }
+
+    pub(super) fn shape(&self) -> Shape<'_> {
+        Shape::Struct(self.ty, self.compiled.as_ref().map_or(self.ty, |compiled| &compiled.apply_type))
+    }
+}
 
 /// Type of a value, and the marker of the field that has it.
 #[derive(Clone, Copy, Debug)]
@@ -20,8 +39,8 @@ pub(super) struct FieldType<'a> {
 pub(super) enum Shape<'a> {
     /// Scalar.
     Scalar(Scalar),
-    /// Struct.
-    Struct(&'a Struct),
+    /// Struct, and the type with all of its members. They differ only for a whole custom object.
+    Struct(&'a Struct, &'a Struct),
     /// Map with this type of values.
     Map(&'a Type),
     /// List.
@@ -71,7 +90,7 @@ impl<'a> FieldType<'a> {
             }
             Type::Special(Special::RawExtension) => Shape::Scalar(Scalar::Anything),
             Type::Special(_) => Shape::Any,
-            Type::Struct(ty) => Shape::Struct(ty),
+            Type::Struct(ty) => Shape::Struct(ty, ty),
             Type::Map(map) => Shape::Map(&map.value),
             Type::List(list) => Shape::List(list),
         }
@@ -96,8 +115,7 @@ impl<'a> Shape<'a> {
     /// Type and marker of the field `name`; `None` if the type has no such field.
     pub(super) fn member(self, name: &str) -> Option<FieldType<'a>> {
         match self {
-            Shape::Struct(ty) => {
-                let ty = ty.for_apply();
+            Shape::Struct(_, ty) => {
                 let field = ty.field(name).map(|(_, field)| FieldType::of_field(field));
                 field.or_else(|| ty.additional.as_ref().map(FieldType::of))
             }
@@ -115,19 +133,19 @@ impl<'a> Shape<'a> {
             return true;
         }
 
-        let Shape::Struct(ty) = self else { return true };
+        let Shape::Struct(ty, _) = self else { return true };
         ty.field(name).is_none_or(|(_, field)| !is_unprinted(field, value))
     }
 
     /// Whether `name` is a field of the struct.
     pub(super) fn has_field(self, name: &str) -> bool {
-        matches!(self, Shape::Struct(ty) if ty.for_apply().field(name).is_some())
+        matches!(self, Shape::Struct(_, ty) if ty.field(name).is_some())
     }
 
     /// Whether `value` can have members. Null has none.
     pub(super) fn has_members(self, value: &Value) -> bool {
         match self {
-            Shape::Struct(_) | Shape::Map(_) => true,
+            Shape::Struct(..) | Shape::Map(_) => true,
             Shape::Any => matches!(value, Value::Map(_) | Value::Null),
             Shape::Scalar(_) | Shape::List(_) => false,
         }

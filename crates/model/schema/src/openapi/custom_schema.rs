@@ -5,7 +5,8 @@ use super::definition::{Dialect, kind_value};
 use super::document::{Object, single};
 use pintle_meta::{GroupVersionKind, Map, Str, Value};
 
-const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
+/// The only definition to which that of a custom object refers.
+pub const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
 const LIST_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta";
 const CONVENTIONS: &str =
     "https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md";

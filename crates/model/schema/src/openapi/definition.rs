@@ -55,6 +55,11 @@ impl<'a> Definitions<'a> {
 
     /// Adds a definition by name. Unknown names are ignored.
     pub(super) fn require(&mut self, name: &str) {
+        // Each operation of a resource requires its type.
+        if self.schemas.contains_key(name) {
+            return;
+        }
+
         if let Some(ready) = self.types.ready(name, self.dialect == Dialect::V3) {
             self.enqueue(Str::from(name), Shape::Ready(ready));
         } else if let Some(ty) = self.types.definition(name) {

@@ -8,7 +8,7 @@
 //!
 //! # Requirements for serving
 //!
-//! The *hash* of a document is the upper-case hexadecimal SHA-512 of its JSON, or of what determines that. The ETag is
+//! The *hash* of a document is the upper-case hexadecimal SHA-512 of what determines its JSON. The ETag is
 //! the hash in double quotes, for the protobuf form too, which `Vary: Accept` distinguishes.
 //! All methods are handled like GET.
 //!
@@ -18,7 +18,7 @@
 //!   of the latter with `@v1.0`, which returns the new name (version 2 tries the old one first). `*` matches
 //!   in both parts of a clause. Without a match: 406 without a body.
 //! - Headers: `Vary: Accept`, `Etag`, and `Last-Modified`, the time when the document last changed. `If-None-Match`
-//!   (also `*`) and `If-Modified-Since` return 304 without a body and Content-Type; ranges are supported.
+//!   (also `*`) and `If-Modified-Since` return 304 without a body and Content-Type.
 //! - An unknown NAME is 404 without a body.
 //! - Version 3 with `?hash=`: another hash than that of the document is redirected (301) to [`v3_address`], with the
 //!   requested Content-Type; the right one adds `Cache-Control: public, immutable` and `Expires` in one year
@@ -75,7 +75,7 @@ pub trait Types {
         false
     }
 
-    /// Complete schema of a custom resource or its list, for version 3 or 2. Definitions that it refers to are added.
+    /// Schema of a custom resource or its list, for version 3 or 2. Definitions that it refers to are added.
     fn ready(&self, _definition: &str, _version_3: bool) -> Option<Value> {
         None
     }
@@ -92,6 +92,6 @@ pub struct Api<'a> {
     pub version: &'a str,
 }
 
-pub use custom_schema::CustomKind;
-pub use v2::document as v2_document;
+pub use custom_schema::{CustomKind, OBJECT_META};
+pub use v2::{document as v2_document, group_version as v2_group_version};
 pub use v3::{document as v3_document, names as v3_names, v3_address, v3_index};

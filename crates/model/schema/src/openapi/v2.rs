@@ -5,7 +5,7 @@ use super::document::{Object, single, texts};
 use super::operation::{self, Body, Method, Model, Operation, Parameter, ParameterLocation, has};
 use super::{Api, server, v3};
 use pintle_meta::value::to_json;
-use pintle_meta::{List, Map, Str, Value, base64};
+use pintle_meta::{GroupVersion, List, Map, Str, Value, base64};
 use std::collections::{BTreeMap, HashMap};
 
 /// Document of the whole API.
@@ -21,7 +21,15 @@ pub fn document(api: &Api<'_>) -> Value {
             groups.push(group_version.group);
         }
     }
+    write(api, operations)
+}
 
+/// Document with only the paths of one group version.
+pub fn group_version(api: &Api<'_>, group_version: &GroupVersion) -> Value {
+    write(api, v3::of_group_version(api, group_version))
+}
+
+fn write(api: &Api<'_>, operations: Vec<Operation>) -> Value {
     let mut writer =
         Writer { definitions: Definitions::new(api.types, Dialect::V2, None), shared: Shared::default() };
     let paths: Map = v3::by_path(operations)

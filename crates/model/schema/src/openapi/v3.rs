@@ -198,8 +198,7 @@ fn content(media_types: &[&str], schema: &Value) -> Value {
 
 /// The document at `/openapi/v3`: where each document is, with the hash of its content.
 ///
-/// `documents` are names with hashes, sorted by name. A hash is the upper-case hexadecimal SHA-512 of the
-/// document's JSON; its protobuf form has the same one.
+/// `documents` are names with hashes, sorted by name. The protobuf form of a document has the same hash.
 pub fn v3_index<'a>(documents: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
     let entry =
         |(name, hash)| (Str::from(name), Value::from([("serverRelativeURL", v3_address(name, hash).into())]));

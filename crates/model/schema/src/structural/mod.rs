@@ -16,6 +16,7 @@ mod format;
 mod lists;
 mod prune;
 mod schema;
+mod size;
 mod validate;
 
 pub use correlation::{Changes, OldItems};

@@ -1,98 +1,99 @@
 //! Schema of custom objects. `apiVersion`, `kind` and `metadata` have types; all other members follow the OpenAPI
-//! schema of the CRD. It is read at first use, because most CRDs of a cluster are not used.
+//! schema of the CRD. It is compiled when it is used, and a cache keeps the result as far as memory allows.
 //!
 //! The types for server-side apply are made from that schema, like those of kube-openapi's schemaconv.
 
 use super::{Field, IntType, ListMarker, ListType, MapMarker, MapType, Special, Struct, Type};
 use crate::structural::{Structural, prune_defaults};
 use crate::validation_rules::ValidationRules;
+use pintle_cache::{Cache, Caches};
+use pintle_meta::value::to_json;
 use pintle_meta::{Map, Str, Value};
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::hash::{DefaultHasher, Hasher};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Schema of one version of a custom resource, at one revision of its CRD. What is compiled of it has no other input.
 pub struct OpenSchema {
+    id: u64,
     /// Returns the `openAPIV3Schema` of the CRD; null if it has none.
     read: Box<dyn Fn() -> Value + Send + Sync>,
+    /// Length and hash of what `read` returns, in JSON.
+    length: usize,
+    fingerprint: u64,
     /// Old CRDs with `preserveUnknownFields`: members that the schema does not have are kept.
     keeps_unknown: bool,
     /// Type of the metadata of embedded objects.
     metadata: Arc<Struct>,
-    structural: OnceLock<Result<Option<Arc<Structural>>, String>>,
+    cache: SchemaCache,
+}
+
+/// The compiled schemas of a server. Clones share them. The default keeps each as long as its [`OpenSchema`].
+#[derive(Clone, Debug)]
+pub struct SchemaCache(Cache<u64, Arc<CompiledSchema>>);
+
+/// What is compiled of an [`OpenSchema`]. It takes several times the memory of its CRD, so hold it only while you use it.
+#[derive(Debug)]
+pub struct CompiledSchema {
+    structural: Result<Option<Arc<Structural>>, String>,
+    /// Compiled at the first write.
     rules: OnceLock<Option<ValidationRules>>,
     /// Type for server-side apply, with all members.
-    apply_type: OnceLock<Arc<Struct>>,
-    /// Whether it was used since the last call of [`OpenSchema::is_idle`].
-    is_used: AtomicBool,
+    pub(crate) apply_type: Struct,
+}
+
+impl SchemaCache {
+    /// A cache that is one of `caches`.
+    pub fn new(caches: &Caches) -> SchemaCache {
+        SchemaCache(Cache::new(caches, "crd_schemas", usize::MAX))
+    }
+}
+
+impl Default for SchemaCache {
+    fn default() -> SchemaCache {
+        SchemaCache::new(&Caches::default())
+    }
 }
 
 impl OpenSchema {
-    /// Schema that `read` returns. `metadata` is ObjectMeta.
+    /// The schema `document`, which is not kept: `read` returns it again. `metadata` is ObjectMeta.
     pub fn new(
+        document: &Value,
+        read: impl Fn() -> Value + Send + Sync + 'static,
         keeps_unknown: bool,
         metadata: Arc<Struct>,
-        read: impl Fn() -> Value + Send + Sync + 'static,
+        cache: &SchemaCache,
     ) -> OpenSchema {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+
+        let json = to_json(document);
+        let mut hasher = DefaultHasher::new();
+        hasher.write(&json);
         OpenSchema {
+            id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
             read: Box::new(read),
+            length: json.len(),
+            fingerprint: hasher.finish(),
             keeps_unknown,
             metadata,
-            structural: OnceLock::new(),
-            rules: OnceLock::new(),
-            apply_type: OnceLock::new(),
-            is_used: AtomicBool::new(false),
+            cache: cache.clone(),
         }
     }
 
-    /// Whether something compiled is in memory that nobody has used since the last call.
-    pub fn is_idle(&self) -> bool {
-        let is_used = self.is_used.swap(false, Ordering::Relaxed);
-        !is_used && self.is_compiled()
+    /// A number that no other schema of this process has.
+    pub fn id(&self) -> u64 {
+        self.id
     }
 
-    /// Whether something compiled is in memory.
-    pub fn is_compiled(&self) -> bool {
-        self.structural.get().is_some() || self.apply_type.get().is_some()
+    /// A hash of the document, which all servers of one build have alike. It is no protection against crafted CRDs.
+    pub fn fingerprint(&self) -> u64 {
+        self.fingerprint
     }
 
-    /// The compiled schema; `None` if the CRD has none, or one that does not compile.
-    pub fn structural(&self) -> Option<&Arc<Structural>> {
-        self.note_use();
-        let compiled = self.structural.get_or_init(|| self.compile());
-        compiled.as_ref().ok()?.as_ref()
-    }
-
-    /// Why the schema does not compile. No object can be validated then.
-    pub fn compile_error(&self) -> Option<&str> {
-        self.structural.get_or_init(|| self.compile()).as_ref().err().map(String::as_str)
-    }
-
-    /// All threads read the schema, so the flag is only written if it changes.
-    fn note_use(&self) {
-        if !self.is_used.load(Ordering::Relaxed) {
-            self.is_used.store(true, Ordering::Relaxed);
-        }
-    }
-
-    fn compile(&self) -> Result<Option<Arc<Structural>>, String> {
-        let document = self.document();
-        if document.is_null() {
-            return Ok(None);
-        }
-
-        let structural = Structural::compile_stored(&document)?;
-        if !self.keeps_unknown
-            && let Some(pruned) = prune_defaults(&structural, &document, &self.metadata)
-        {
-            return Structural::compile_stored(&pruned).map(Some);
-        }
-        Ok(Some(structural))
-    }
-
-    /// Compiled validation rules; `None` if the schema has none.
-    pub fn rules(&self) -> Option<&ValidationRules> {
-        self.rules.get_or_init(|| ValidationRules::compile(self.structural()?)).as_ref()
+    /// Length of the document in JSON, in bytes.
+    pub fn length(&self) -> usize {
+        self.length
     }
 
     /// Whether members that the schema does not have are kept.
@@ -105,14 +106,64 @@ impl OpenSchema {
         (self.read)()
     }
 
-    /// Type with the members of `ty` and those of the schema.
-    fn apply_type(&self, ty: &Struct) -> &Struct {
-        self.note_use();
-        self.apply_type.get_or_init(|| {
-            let metadata = ty.field("metadata").map(|(_, field)| field.ty.clone());
-            let unknown = if self.keeps_unknown { Unknown::Accepted } else { Unknown::Rejected };
-            Arc::new(struct_of(&self.document(), metadata.as_ref(), true, unknown))
+    /// The compiled schema. If the cache does not have it, this compiles it, or waits for the thread that does.
+    pub fn compiled(&self) -> Arc<CompiledSchema> {
+        self.cache.0.get_or_compute_blocking(self.id, || {
+            let compiled = self.compile();
+            let size =
+                size_of::<CompiledSchema>() + compiled.structural().map_or(0, |root| root.compiled_size());
+            (Arc::new(compiled), size)
         })
+    }
+
+    fn compile(&self) -> CompiledSchema {
+        let document = self.document();
+        let metadata = Type::Struct(Arc::clone(&self.metadata));
+        let unknown = if self.keeps_unknown { Unknown::Accepted } else { Unknown::Rejected };
+        CompiledSchema {
+            structural: self.compile_structural(&document),
+            rules: OnceLock::new(),
+            apply_type: struct_of(&document, Some(&metadata), true, unknown),
+        }
+    }
+
+    fn compile_structural(&self, document: &Value) -> Result<Option<Arc<Structural>>, String> {
+        if document.is_null() {
+            return Ok(None);
+        }
+
+        let structural = Structural::compile_stored(document)?;
+        if !self.keeps_unknown
+            && let Some(pruned) = prune_defaults(&structural, document, &self.metadata)
+        {
+            return Structural::compile_stored(&pruned).map(Some);
+        }
+        Ok(Some(structural))
+    }
+}
+
+impl Drop for OpenSchema {
+    fn drop(&mut self) {
+        if self.cache.0.get(&self.id).is_some() {
+            self.cache.0.retain(|id| *id != self.id);
+        }
+    }
+}
+
+impl CompiledSchema {
+    /// `None` if the CRD has no schema, or one that does not compile.
+    pub fn structural(&self) -> Option<&Arc<Structural>> {
+        self.structural.as_ref().ok()?.as_ref()
+    }
+
+    /// Why the schema does not compile. No object can be validated then.
+    pub fn error(&self) -> Option<&str> {
+        self.structural.as_ref().err().map(String::as_str)
+    }
+
+    /// Compiled validation rules; `None` if the schema has none.
+    pub fn rules(&self) -> Option<&ValidationRules> {
+        self.rules.get_or_init(|| ValidationRules::compile(self.structural()?)).as_ref()
     }
 }
 
@@ -138,11 +189,6 @@ impl Struct {
     /// Whether the struct is that of a custom resource.
     pub fn is_open(&self) -> bool {
         self.open.is_some()
-    }
-
-    /// Type of all members, as server-side apply sees them.
-    pub(crate) fn for_apply(&self) -> &Struct {
-        self.open.as_ref().map_or(self, |open| open.apply_type(self))
     }
 }
 
@@ -278,14 +324,24 @@ mod tests {
     use pintle_meta::value::parse;
 
     #[test]
-    fn schema_is_idle_when_it_was_compiled_and_not_used_since() {
-        let metadata = Arc::new(Struct::new("", "", "", false));
-        let schema = OpenSchema::new(false, metadata, || parse(br#"{"type":"object"}"#).unwrap());
+    fn schema_is_compiled_again_after_its_eviction_and_leaves_with_its_crd() {
+        let caches = Caches::default();
+        let cache = SchemaCache::new(&caches);
+        let [first, second] = [(), ()].map(|()| {
+            let read = || parse(br#"{"type":"object"}"#).unwrap();
+            OpenSchema::new(&read(), read, false, Arc::new(Struct::new("", "", "", false)), &cache)
+        });
+        assert_eq!(caches.bytes(), 0, "nothing is compiled before its first use");
 
-        assert!(!schema.is_idle(), "nothing is compiled");
+        let compiled = Arc::downgrade(&first.compiled());
+        assert!(Arc::ptr_eq(&compiled.upgrade().unwrap(), &first.compiled()));
 
-        assert!(schema.structural().is_some());
-        assert!(!schema.is_idle(), "it was just used");
-        assert!(schema.is_idle());
+        caches.set_limit(0);
+        assert!(second.compiled().structural().is_some());
+        assert_eq!(compiled.strong_count(), 0);
+        assert!(first.compiled().structural().is_some());
+
+        drop((first, second));
+        assert_eq!(caches.bytes(), 0);
     }
 }

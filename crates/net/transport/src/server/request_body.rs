@@ -69,6 +69,12 @@ impl Incoming {
         Incoming { reading: None, memory: None }
     }
 
+    /// A body that is at its end, and has the memory of this request.
+    #[must_use]
+    pub fn without_data(&self) -> Incoming {
+        Incoming { reading: None, memory: self.memory.clone() }
+    }
+
     /// Memory of the request; `None` if no connection has received it.
     pub fn memory(&self) -> Option<&Arc<RequestMemory>> {
         self.memory.as_ref()

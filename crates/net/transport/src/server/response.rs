@@ -1,12 +1,9 @@
 //! Responses: constructors and extensions.
 
-use super::{Body, BodyError};
+use super::Body;
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode, header};
-use http_body::{Body as _, Frame, SizeHint};
-use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll};
+use http_body::Body as _;
 
 /// What the handler of a connection returns.
 pub type Response = http::Response<Body>;
@@ -32,12 +29,6 @@ pub fn bytes(code: u16, content_type: &'static str, bytes: impl Into<Bytes>) -> 
     response
 }
 
-/// Like [`bytes()`], for a body that consists of shared chunks. They are not copied.
-pub fn chunks(code: u16, content_type: &'static str, chunks: Arc<[Bytes]>) -> Response {
-    let left = chunks.iter().map(Bytes::len).sum();
-    bytes(code, content_type, Bytes::new()).map(|_| Body::streamed(Chunks { chunks, next: 0, left }))
-}
-
 /// Response with UTF-8 text that browsers must not read as another type.
 pub fn text(code: u16, text: impl Into<String>) -> Response {
     let mut response = bytes(code, "text/plain; charset=utf-8", text.into());
@@ -59,41 +50,6 @@ pub fn without_body(response: Response) -> Response {
         head.headers.entry(header::CONTENT_LENGTH).or_insert(HeaderValue::from(length));
     }
     Response::from_parts(head, whole(Bytes::new()))
-}
-
-/// Body of known length, with a frame for each chunk that is not empty.
-struct Chunks {
-    chunks: Arc<[Bytes]>,
-    next: usize,
-    /// Bytes from the next chunk on.
-    left: usize,
-}
-
-impl http_body::Body for Chunks {
-    type Data = Bytes;
-    type Error = BodyError;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        while let Some(chunk) = self.chunks.get(self.next).cloned() {
-            self.next += 1;
-            self.left -= chunk.len();
-            if !chunk.is_empty() {
-                return Poll::Ready(Some(Ok(Frame::data(chunk))));
-            }
-        }
-        Poll::Ready(None)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.left == 0
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.left as u64)
-    }
 }
 
 #[cfg(test)]

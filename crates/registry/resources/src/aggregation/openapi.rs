@@ -3,7 +3,7 @@
 //! Upstream: aggregator.specAggregator.updateServiceLocked, aggregator.specProxier.updateAPIServiceSpecLocked
 
 use super::Extension;
-use crate::served::{Document, ExtensionDocuments};
+use crate::openapi::{ExtensionDocuments, FetchedDocument};
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
 use pintle_identity::User;
@@ -70,10 +70,10 @@ impl Extension {
             && !known.v2.body.is_empty()
             && (v2_outcome == Outcome::Changed || !known.is_converted);
         if v3_outcome == Outcome::Changed {
-            v3 = self.build(&known.v3, |document| Some(Document::v3(&document))).await;
+            v3 = self.build(&known.v3, |document| Some(FetchedDocument::new(&document))).await;
             known.is_converted = false;
         } else if needs_conversion {
-            v3 = self.build(&known.v2, |document| Some(Document::v3(&v3_of_v2(&document)?))).await;
+            v3 = self.build(&known.v2, |document| Some(FetchedDocument::new(&v3_of_v2(&document)?))).await;
             known.v3 = Fetched::default();
             known.is_converted = true;
         }

@@ -5,6 +5,8 @@
 //! version.
 
 use super::Conversions;
+use crate::no_memory_status;
+use pintle_flowcontrol::memory::NoMemory;
 use pintle_meta::Status;
 use pintle_schema::Resource;
 use pintle_schema::resource::Version;
@@ -26,29 +28,30 @@ impl Conversions {
     ///
     /// # Errors
     /// 429 if there is no memory for the conversion.
-    pub async fn metadata(
+    pub(super) async fn metadata(
         &self,
-        resource: &Arc<Resource>,
+        resource: &Resource,
         version: &Version,
-        stored: Vec<Arc<Entry>>,
+        stored: &[Arc<Entry>],
     ) -> Result<Vec<Arc<Entry>>, Status> {
         let name = resource.group_resource();
-        if self.paused.peek(&name).is_some() {
-            return Ok(stored);
+        if self.paused.get(&name).is_some() {
+            return Ok(stored.to_vec());
         }
 
         let started = Instant::now();
-        let conversion = self.entries(resource, version, stored.clone());
-        match timeout(TIMEOUT, conversion).await {
-            Ok(Ok(converted)) => return Ok(converted),
-            Ok(Err(status)) if status.code == 429 => return Err(status),
-            Ok(Err(_)) | Err(_) => {}
+        let conversion = self.entries(resource, version, stored);
+        if let Ok(Ok(converted)) = timeout(TIMEOUT, conversion).await {
+            return Ok(converted);
+        }
+        if self.payer.as_ref().is_some_and(|payer| payer.lacks_memory()) {
+            return Err(no_memory_status(NoMemory));
         }
 
         if started.elapsed() >= SLOW_FAILURE {
             tracing::warn!(resource = %name, "conversion webhook does not respond; serving metadata as it is stored");
             self.paused.insert(name, (), PAUSE);
         }
-        Ok(stored)
+        Ok(stored.to_vec())
     }
 }

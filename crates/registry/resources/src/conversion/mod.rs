@@ -8,19 +8,21 @@
 //! A write makes calls of its own: to the stored version and back, and two or more for each other version
 //! that a field manager of the object uses.
 
+mod converter;
 mod entries;
 mod metadata;
-mod originals;
 mod response;
 mod review;
 mod webhook;
+
+pub use converter::Reads;
 
 use crate::cluster_services::ClusterServices;
 use crate::served::ServedResources;
 use crate::storage_errors::stored_status;
 use crate::work_size;
 use bytes::Bytes;
-use entries::{Calls, ConversionCache};
+use entries::ConversionCache;
 use parking_lot::Mutex;
 use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_flowcontrol::memory::RequestMemory;
@@ -36,14 +38,11 @@ use webhook::WebhookClients;
 /// Number of resources whose failed webhooks are remembered.
 const FAILURES_MAX: usize = 1000;
 
-/// Conversion webhooks of all CRDs. Clones share clients and calls.
+/// Conversion webhooks of all CRDs. Clones share the clients and the results.
 #[derive(Clone, Debug)]
 pub struct Conversions {
-    cache: Arc<ConversionCache>,
-    /// Resources whose expired results are used as they are, so that readers don't wait for a dead webhook each time.
-    failed_refreshes: Arc<TtlCache<GroupResource, ()>>,
+    cache: ConversionCache,
     clients: Arc<WebhookClients>,
-    calls: Arc<Calls>,
     /// Resources whose metadata is read without the webhook.
     paused: Arc<TtlCache<GroupResource, ()>>,
     /// The read that pays for the calls which this clone starts.
@@ -53,21 +52,16 @@ pub struct Conversions {
 impl Conversions {
     /// Calls webhooks through `services`. Their results become one of `caches`.
     pub fn new(services: &Arc<ClusterServices>, caches: &Caches) -> Conversions {
-        let cache: Arc<ConversionCache> = Arc::default();
-        caches.add("conversions", &cache);
-
-        let clients = Arc::new(WebhookClients::new(services));
         Conversions {
-            cache,
-            failed_refreshes: Arc::new(TtlCache::new(FAILURES_MAX)),
-            paused: Arc::new(TtlCache::new(FAILURES_MAX)),
-            clients,
-            calls: Arc::default(),
+            // Only the limit of all caches applies: a list that does not fit sends its objects to the webhook again.
+            cache: ConversionCache::new(caches, "conversions", usize::MAX),
+            clients: Arc::new(WebhookClients::new(services)),
+            paused: Arc::new(TtlCache::new(&Caches::default(), "paused", FAILURES_MAX)),
             payer: None,
         }
     }
 
-    /// A clone for a get, list or watch, whose conversions fail with 429 if `payer` has no room for them.
+    /// A clone for a get, list or watch, whose conversions wait until `payer` has room for them.
     #[must_use]
     pub fn paid_by(&self, payer: Option<Arc<RequestMemory>>) -> Conversions {
         Conversions { payer, ..self.clone() }
@@ -85,7 +79,7 @@ impl Conversions {
         }
 
         self.clients.keep_prefixes(&prefixes);
-        self.cache.keep_generations(&generations);
+        self.cache.retain(|key| generations.contains(&key.generation));
     }
 
     /// Stored bytes that can be read in `version` without the webhook. `reserve` gets the memory of the object that

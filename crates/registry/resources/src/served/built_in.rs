@@ -149,17 +149,4 @@ mod tests {
         assert!(claims.resource.schema("resource.k8s.io/v1beta1").is_some());
         assert!(claims.resource.schema("resource.k8s.io/v1").is_none());
     }
-
-    #[test]
-    fn openapi_describes_only_served_versions() {
-        let served = served(&[("api/all", false), ("storage.k8s.io/v1beta1", true)], FeatureGates::default());
-        let documents = served.documents();
-
-        assert!(!documents.has("apis/batch") && !documents.has("apis/storage.k8s.io/v1"));
-        assert!(documents.v3("apis/storage.k8s.io/v1beta1").is_some());
-
-        let v2 = String::from_utf8(documents.v2().json.concat()).unwrap();
-        assert!(v2.contains("io.k8s.api.storage.v1beta1.VolumeAttributesClass"));
-        assert!(!v2.contains("/apis/batch/") && !v2.contains("io.k8s.api.storage.v1.StorageClass"));
-    }
 }

@@ -2,21 +2,18 @@
 //! replaces the groups that it affects; all others are shared with the previous state.
 
 mod built_in;
-mod document_parts;
-mod documents;
 mod resource_endpoint;
 
-pub(crate) use documents::{CustomDocument, ExtensionDocuments};
-pub use documents::{Document, Documents};
 pub use resource_endpoint::{Encodings, ResourceEndpoint};
 
+use crate::openapi::Documents;
 use built_in::BuiltIn;
 use pintle_catalog::custom::compare_versions;
 use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::Resource;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
 /// Served resources and their OpenAPI documents.
@@ -211,8 +208,8 @@ pub struct ServedVersion {
     pub version: Str,
     /// Resources sorted by plural, each with the index of this version in `Resource::versions`.
     pub resources: Vec<(Arc<Resource>, usize)>,
-    /// OpenAPI document, if the resources are custom ones.
-    document: Arc<CustomDocument>,
+    /// Hash of its OpenAPI document, if the resources are custom ones.
+    pub(crate) openapi_hash: Arc<OnceLock<Str>>,
 }
 
 impl Group {
@@ -228,7 +225,11 @@ impl Group {
         let mut versions = Vec::new();
         for (version, mut resources) in by_version {
             resources.sort_by(|(a, _), (b, _)| a.names.plural.cmp(&b.names.plural));
-            versions.push(ServedVersion { version: version.clone(), resources, document: Arc::default() });
+            versions.push(ServedVersion {
+                version: version.clone(),
+                resources,
+                openapi_hash: Arc::default(),
+            });
         }
         versions.sort_by(|a, b| compare_versions(&b.version, &a.version));
 

@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
-use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
 use pintle_storage::{FIRST_PAGE_KEYS, KeyRange, RangeRequest, Revision, key};
 use tokio::task::coop::{consume_budget, has_budget_remaining};
@@ -20,8 +19,9 @@ use tokio::time::Instant;
 
 use super::list::ListRequest;
 use super::view::ResourceView;
+use crate::conversion::{ConversionQueue, Converter};
 use crate::entry::{Entry, Unreadable};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::filter::{Filter, passes};
 use crate::freshness::Freshness;
 use crate::resource::{RevocableSnapshot, Snapshot, starting_at, undecryptable};
@@ -38,18 +38,6 @@ const FIRST_BATCH: u64 = 500;
 /// Bytes of objects that a page keeps while its end is searched. Further objects are read a second time.
 const PAGE_BYTES: usize = 1 << 20;
 
-/// Bytes of the objects that are converted at once. The last object may exceed this.
-const CONVERSION_BYTES: usize = 1 << 20;
-
-/// Conversion of objects that needs I/O, before a filter sees them.
-pub trait Converter: Send + Sync {
-    /// Returns one entry for each of `entries`, with the same key and revisions. Converted entries stay as they are.
-    ///
-    /// # Errors
-    /// [`Conversion`](crate::Error::Conversion).
-    fn convert(&self, entries: Vec<Arc<Entry>>) -> BoxFuture<'_, Result<Vec<Arc<Entry>>>>;
-}
-
 /// Selected objects of a key range at one revision, in key order.
 #[derive(Clone)]
 pub struct ListReader {
@@ -60,16 +48,25 @@ pub struct ListReader {
     /// Number of objects that have been returned.
     returned: u64,
     filter: Option<Arc<dyn Filter>>,
-    converter: Option<Arc<dyn Converter>>,
+    /// Gets the objects that `filter` has selected. Boxed, because few lists have it.
+    conversion: Option<Box<Conversion>>,
     /// Objects that have been read, but not returned.
     batch: VecDeque<Arc<Entry>>,
-    /// Number of objects at the front of the batch that are converted.
-    converted: usize,
     /// Whether the filter has selected the objects of the batch already.
     is_filtered: bool,
     /// Keys after the batch; `None` if it is the last one.
     rest: Option<KeyRange>,
     source: Source,
+}
+
+/// The last stage of a list whose objects a webhook converts.
+#[derive(Clone)]
+struct Conversion {
+    queue: ConversionQueue,
+    /// Selects among the converted objects.
+    filter: Option<Arc<dyn Filter>>,
+    /// Most objects that are read ahead.
+    ahead_max: u64,
 }
 
 /// Source of the next batch.
@@ -131,9 +128,8 @@ impl ResourceView {
             range: request.range.clone(),
             returned: 0,
             filter,
-            converter: None,
+            conversion: None,
             batch: VecDeque::new(),
-            converted: 0,
             is_filtered: false,
             rest: Some(request.range.clone()),
             source,
@@ -142,7 +138,7 @@ impl ResourceView {
         if let Some(cached) = cached {
             let mut reader =
                 new_reader(cached.revision(), Source::Cache(Arc::new(RevocableSnapshot::new(cached))));
-            // Without the filter, which may have to wait for a converter.
+            // Without the filter, which may need a permit that only the reader of the objects has.
             reader.fill_from_cache(None);
 
             if reader.rest.is_some() {
@@ -178,10 +174,15 @@ impl ListReader {
         self.revision
     }
 
-    /// The same list, whose objects are converted before they are selected.
+    /// The same list, whose objects are converted, and then selected by `filter`.
     #[must_use]
-    pub fn converted_by(mut self, converter: Arc<dyn Converter>) -> ListReader {
-        self.converter = Some(converter);
+    pub fn converted_by(
+        mut self,
+        converter: Arc<dyn Converter>,
+        filter: Option<Arc<dyn Filter>>,
+    ) -> ListReader {
+        let queue = ConversionQueue::new(converter);
+        self.conversion = Some(Box::new(Conversion { queue, filter, ahead_max: u64::MAX }));
         self
     }
 
@@ -200,18 +201,20 @@ impl ListReader {
 
     /// Like [`next`](Self::next), but includes objects that cannot be decrypted, whatever the filter.
     async fn next_with_unreadable(&mut self) -> Result<Option<Arc<Entry>>> {
+        let next = match self.conversion {
+            // Boxed, because this future is a part of that of each object.
+            Some(_) => Box::pin(self.next_converted()).await?,
+            None => self.next_stored().await?,
+        };
+        self.returned += u64::from(next.is_some());
+        Ok(next)
+    }
+
+    async fn next_stored(&mut self) -> Result<Option<Arc<Entry>>> {
         loop {
             consume_budget().await;
-            if self.converter.is_some() && self.converted == 0 {
-                self.convert_front().await?;
-            }
-            self.converted = self.converted.saturating_sub(1);
-
             match self.batch.pop_front() {
-                Some(entry) if self.is_selected(&entry)? => {
-                    self.returned += 1;
-                    return Ok(Some(entry));
-                }
+                Some(entry) if self.is_selected(&entry)? => return Ok(Some(entry)),
                 Some(_) => {}
                 None if self.rest.is_none() => return Ok(None),
                 None => self.fill().await?,
@@ -219,36 +222,46 @@ impl ListReader {
         }
     }
 
-    /// Whether an object of the batch belongs to the list.
-    fn is_selected(&self, entry: &Entry) -> Result<bool> {
-        match self.filter.as_deref() {
-            Some(filter) if !self.is_filtered => {
-                passes(filter, entry).map_err(|_| filter.explain_unreadable(entry))
+    async fn next_converted(&mut self) -> Result<Option<Arc<Entry>>> {
+        loop {
+            consume_budget().await;
+            if self.conversion().queue.len() == 0 {
+                while self.conversion().wants_more()
+                    && let Some(entry) = self.next_stored().await?
+                {
+                    self.conversion().queue.push(entry);
+                }
             }
-            _ => Ok(true),
+
+            let Conversion { queue, filter, .. } = self.conversion();
+            let converted = queue.pop().await.map_err(|status| Error::Conversion(Box::new(status)))?;
+            match (converted, filter.as_deref()) {
+                (Some(entry), Some(filter)) if !selects(filter, &entry)? => {}
+                (converted, _) => return Ok(converted),
+            }
         }
     }
 
-    /// Converts the first objects of the batch.
-    async fn convert_front(&mut self) -> Result<()> {
-        let Some(converter) = &self.converter else { return Ok(()) };
+    fn conversion(&mut self) -> &mut Conversion {
+        self.conversion.as_mut().expect("only a list with a converter converts")
+    }
 
-        let mut front = Vec::new();
-        let mut size = 0;
-        for entry in &self.batch {
-            if size >= CONVERSION_BYTES {
-                break;
-            }
-            size += entry.size();
-            front.push(Arc::clone(entry));
-        }
+    /// Number of objects that have been read, but not returned.
+    fn read_ahead(&self) -> usize {
+        self.batch.len() + self.conversion.as_ref().map_or(0, |conversion| conversion.queue.len())
+    }
 
-        let converted = converter.convert(front).await?;
-        self.converted = converted.len();
-        for (entry, converted) in self.batch.iter_mut().zip(converted) {
-            *entry = converted;
+    fn has_filter(&self) -> bool {
+        self.filter.is_some()
+            || self.conversion.as_ref().is_some_and(|conversion| conversion.filter.is_some())
+    }
+
+    /// Whether an object of the batch belongs to the list.
+    fn is_selected(&self, entry: &Entry) -> Result<bool> {
+        match self.filter.as_deref() {
+            Some(filter) if !self.is_filtered => selects(filter, entry),
+            _ => Ok(true),
         }
-        Ok(())
     }
 
     /// The remaining objects, including those that cannot be decrypted.
@@ -264,13 +277,14 @@ impl ListReader {
     /// # Errors
     /// Those of [`next`](Self::next).
     pub async fn page(mut self, limit: u64) -> Result<Page> {
-        let mut objects = ListReader {
-            batch: VecDeque::new(),
-            converted: 0,
-            is_filtered: true,
-            rest: None,
-            ..self.clone()
-        };
+        assert_eq!(self.returned, 0, "a page begins with the first object of its reader");
+        if let Some(conversion) = &mut self.conversion
+            && conversion.filter.is_none()
+        {
+            conversion.ahead_max = limit;
+        }
+        let mut objects =
+            ListReader { batch: VecDeque::new(), is_filtered: true, rest: None, ..self.clone() };
 
         // The end of the page is found first, so that the continuation is known before any object is sent.
         let mut kept_bytes = 0;
@@ -305,17 +319,14 @@ impl ListReader {
 
     /// Continuation after `last`, the last object that was read.
     async fn next_page(&mut self, last: &[u8]) -> Result<Option<NextPage>> {
-        if self.batch.is_empty() && self.rest.is_some() {
+        if self.read_ahead() == 0 && self.rest.is_some() {
             self.fill().await?;
         }
         if !self.has_any_after(last) {
             return Ok(None);
         }
 
-        let remaining = match self.filter {
-            None => Some(self.count_after(last).await?),
-            Some(_) => None,
-        };
+        let remaining = if self.has_filter() { None } else { Some(self.count_after(last).await?) };
         Ok(Some(NextPage { after: last.to_vec(), remaining }))
     }
 
@@ -327,12 +338,12 @@ impl ListReader {
         {
             return list.has_any_after(last);
         }
-        !self.batch.is_empty() || self.rest.is_some()
+        self.read_ahead() > 0 || self.rest.is_some()
     }
 
     /// Number of objects after `last`, the last one that was read without a filter. It is kept for the next page.
     async fn count_after(&self, last: &[u8]) -> Result<u64> {
-        let batch = self.batch.len() as u64;
+        let batch = self.read_ahead() as u64;
         let Some(rest) = &self.rest else { return Ok(batch) };
         let list = match &self.source {
             Source::Cache(list) => list.get(),
@@ -353,8 +364,7 @@ impl ListReader {
 
     /// Reads the next batch.
     async fn fill(&mut self) -> Result<()> {
-        // With a converter, the filter has to wait for the converted objects.
-        let filter = if self.converter.is_none() { self.filter.clone() } else { None };
+        let filter = self.filter.clone();
         if self.fill_from_cache(filter.as_deref()) {
             // Objects that the filter has rejected do not count against the budget of the task.
             if self.is_filtered && self.rest.is_some() && self.batch.len() < CACHE_BATCH {
@@ -432,6 +442,16 @@ impl ListReader {
     fn release(&mut self) {
         self.source = Source::Storage { batch: self.view.first_batch(), beyond: 0 };
     }
+}
+
+impl Conversion {
+    fn wants_more(&self) -> bool {
+        !self.queue.is_full() && (self.queue.len() as u64) < self.ahead_max
+    }
+}
+
+fn selects(filter: &dyn Filter, entry: &Entry) -> Result<bool> {
+    passes(filter, entry).map_err(|_| filter.explain_unreadable(entry))
 }
 
 /// Some objects that a filter selects, and the first object that it has not seen.

@@ -17,5 +17,5 @@ mod watch;
 
 pub use get::GetResponse;
 pub use list::{CachedView, Count, ListRequest};
-pub use list_reader::{Converter, ListReader, NextPage, Page};
+pub use list_reader::{ListReader, NextPage, Page};
 pub use view::ResourceView;

@@ -122,6 +122,11 @@ impl Watcher {
         Delivery::Ended(reason)
     }
 
+    /// Whether it has not delivered the end of its initial events yet. Until then, it never waits for a change.
+    pub fn has_initial_events(&self) -> bool {
+        self.initial.is_some()
+    }
+
     /// Whether the watcher is between two changes of one transaction. A client that resumes a watch from the revision
     /// of its last event would miss the second, so the watch must not end here.
     pub fn is_within_revision(&self) -> bool {

@@ -15,7 +15,7 @@ const CHANGE_DELAY: Duration = Duration::from_secs(1);
 pub(super) async fn drop_unused_values(server: Arc<Server>) {
     loop {
         sleep(INTERVAL).await;
-        server.storage.cache.caches().drop_unused().await;
+        server.storage.cache.caches().drop_unused();
     }
 }
 
@@ -30,6 +30,7 @@ pub(super) async fn forget_replaced_resources(server: Arc<Server>) {
         let served = server.served();
         server.access.admission.forget_replaced(&served);
         server.apis.conversions.forget_replaced(&served);
+        server.apis.openapi.forget_replaced(served.documents());
         server.storage.cache.remove_unused_prefixes(|prefix| is_of_deleted_crd(&server, prefix));
     }
 }

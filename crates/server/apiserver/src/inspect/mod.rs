@@ -23,6 +23,7 @@ use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL};
 use pintle_schema::form::{self, StoredAs, StoredError, UnknownFields};
 use pintle_schema::protobuf::{Envelope, MAGIC};
 use pintle_schema::resource::Storage;
+use pintle_schema::types::SchemaCache;
 use pintle_schema::{Resource, decode};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -179,7 +180,7 @@ impl ValueInspector {
             let crds = Arc::clone(resource);
             let source: CrdSource =
                 Arc::new(move || decode_object(&crds, &bytes).expect("these bytes were decoded before"));
-            if let Some(defined) = custom::resource(&object, REVISION, &source) {
+            if let Some(defined) = custom::resource(&object, REVISION, &source, &SchemaCache::default()) {
                 self.add(Arc::new(defined));
             }
         }

@@ -313,7 +313,13 @@ mod tests {
             "status": {"acceptedNames": names, "conditions": [{"type": "Established", "status": "True"}]},
         });
         let crd = parse(crd.to_string().as_bytes()).unwrap();
-        let disks = custom::resource(&crd.clone(), 1, &(Arc::new(move || crd.clone()) as CrdSource)).unwrap();
+        let disks = custom::resource(
+            &crd.clone(),
+            1,
+            &(Arc::new(move || crd.clone()) as CrdSource),
+            &Default::default(),
+        )
+        .unwrap();
 
         let disk = json!({
             "apiVersion": "example.com/v1", "kind": "Disk", "metadata": {"name": "a"}, "status": {"bytes": 1_u64 << 32},

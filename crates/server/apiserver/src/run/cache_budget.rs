@@ -1,7 +1,8 @@
 //! Fits the caches whose values can be made again, and the watch history, into the memory budget.
 //!
-//! The budget is what the process leaves of its memory limit, so every cache reduces it. These caches may hold as
-//! much as is left: they and the requests each get half of what the stored objects don't need.
+//! The budget is what the process leaves of its memory limit, so every cache reduces it. Caches and requests share
+//! the *room* that the stored objects leave. The caches may take half of what the requests leave of that. So they give way
+//! to requests, but keep a quarter of the room: a flood of one client must not cost all others their cached values.
 
 use pintle_handlers::Server;
 use pintle_retry::next_tick;
@@ -17,11 +18,26 @@ const HISTORY_SHARE: usize = 4;
 pub(super) async fn run(server: Arc<Server>) {
     loop {
         let budget = server.flows.memory.capacity();
-        server.storage.cache.caches().set_total_limit(budget);
+        let caches = server.storage.cache.caches();
+        caches.set_limit(cache_limit(budget + caches.bytes(), server.flows.memory.used()));
         if server.config.watch_history_bytes.is_none() {
             server.storage.cache.fit_history(budget / HISTORY_SHARE).await;
         }
 
         next_tick(INTERVAL).await;
+    }
+}
+
+fn cache_limit(room: usize, used_by_requests: usize) -> usize {
+    (room.saturating_sub(used_by_requests) / 2).max(room / 4)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn caches_give_way_to_requests_down_to_a_quarter() {
+        assert_eq!([0, 200, 500, 2000].map(|used| cache_limit(1000, used)), [500, 400, 250, 250]);
     }
 }

@@ -149,22 +149,12 @@ fn resource_of(key: &Key) -> Option<String> {
 
 #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
 fn set_cache_metrics(server: &Server) {
-    let served = server.served();
-
     let mut sizes = server.storage.cache.caches().sizes();
     sizes.extend(server.storage.cache.sizes());
-    sizes.push(("openapi", served.documents().size()));
     for (name, size) in sizes {
         gauge!("pintle_cache_entries", "cache" => name).set(size.entries as f64);
         gauge!("pintle_cache_size_bytes", "cache" => name).set(size.bytes as f64);
     }
-
-    // Their memory is unknown.
-    let stored = served.stored();
-    let versions = stored.iter().flat_map(|(_, endpoint)| &endpoint.resource.versions);
-    let schemas = versions.filter_map(|version| version.schema.open());
-    let compiled = schemas.filter(|schema| schema.is_compiled()).count();
-    gauge!("pintle_cache_entries", "cache" => "crd_schemas").set(compiled as f64);
 }
 
 /// Circuit breakers of admission webhooks.

@@ -52,8 +52,7 @@ impl TokenWebhook {
         caches: &Caches,
     ) -> Result<TokenWebhook, KubeconfigError> {
         let kubeconfig = Kubeconfig::read(&config.config_file)?;
-        let responses = Arc::new(TtlCache::new(RESPONSES_MAX));
-        caches.add("token_webhook", &responses);
+        let responses = Arc::new(TtlCache::new(caches, "token_webhook", RESPONSES_MAX));
 
         Ok(TokenWebhook {
             client: WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?,
@@ -68,7 +67,7 @@ impl TokenWebhook {
 
     async fn review(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
         let key = self.secret.key(token, audiences);
-        if let Some(user) = self.responses.peek(&key) {
+        if let Some(user) = self.responses.get(&key) {
             return Ok(user);
         }
 

@@ -236,6 +236,14 @@ pub struct Authorized {
     _proof: (),
 }
 
+impl Authorized {
+    /// See [`Received::again`].
+    #[must_use]
+    pub fn again(&self) -> Authorized {
+        Authorized { received: Box::new(self.received.again()), user: Arc::clone(&self.user), _proof: () }
+    }
+}
+
 /// Why a request is not authorized.
 #[derive(Debug)]
 pub enum Unauthorized {

@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep_until};
 const SCHEMA_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
 const LEVEL_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
 
-/// Longest wait for a seat.
+/// Longest wait for a seat or for memory.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Classifies a request that acts as `user`, and waits until it may execute.
@@ -52,10 +52,11 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
         server.flows.priority.classify(&request, Arc::<Parts>::downgrade(&received.head), &received.usage);
 
     // Before it queues, where it takes memory, too.
-    receive::reserve_memory(received).map_err(|_| Rejection::Memory)?;
+    let deadline = wait_deadline(server, received);
+    receive::reserve_memory(server, received, deadline).await.map_err(|_| Rejection::Memory)?;
 
     let is_busy = || server.flows.is_contended() || server.flows.memory.is_tight();
-    classified.admit(wait_deadline(server, received), is_busy).await
+    classified.admit(deadline, is_busy).await
 }
 
 /// Lets the heartbeat of a node wait for the end of its round. Other requests go on at once.
@@ -109,7 +110,7 @@ pub(super) fn limit_evaluation(
     })
 }
 
-/// End of the wait for a seat.
+/// End of the waits for a seat and for memory.
 fn wait_deadline(server: &Server, received: &Received) -> Instant {
     let time_limit = match received.query.first("timeout").and_then(positive_duration) {
         Some(requested) if received.deadline.is_some() => requested.min(server.config.request_timeout),

@@ -18,6 +18,7 @@ mod flow_control;
 mod guard;
 mod login;
 mod measure;
+mod memory_wait;
 mod open_request;
 pub(crate) mod read;
 pub(crate) mod receive;
@@ -35,6 +36,7 @@ use guard::{Outcome, guard};
 use http::HeaderValue;
 use http::header::CONTENT_LENGTH;
 use login::{PendingLogin, authenticate};
+use memory_wait::route_with_memory;
 use open_request::OpenRequest;
 use pintle_audit::NotStored;
 use pintle_auth::{Acting, Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
@@ -284,7 +286,7 @@ async fn handle(
         Ok(authorized) => {
             Filter::Authorization.passed(started);
             let span = handler_span(&authorized.received);
-            pin!(route::route(server, authorized, warnings)).instrument(span).await
+            pin!(route_with_memory(server, authorized, warnings)).instrument(span).await
         }
         Err(Unauthorized::Status(status)) => {
             stages.mark_forbidden();

@@ -5,7 +5,7 @@ use super::guard::Outcome;
 use super::measure::{Accounting, Measurement};
 use super::termination::Termination;
 use super::traced::TracedRequest;
-use super::{flow_control, receive, respond};
+use super::{flow_control, respond};
 use crate::server::Server;
 use http::request::Parts;
 use pintle_audit::AuditRecord;
@@ -69,9 +69,7 @@ impl OpenRequest {
     /// Response for an outcome of the stages.
     pub(super) async fn response_for(&mut self, outcome: Outcome<Result<Response, Status>>) -> Response {
         match outcome {
-            // Before the audit record gets the status: a large response may still be rejected.
-            Outcome::Completed(Ok(response)) => receive::reserve_for_response(&self.head, response)
-                .unwrap_or_else(|status| respond::status(&self.head, status)),
+            Outcome::Completed(Ok(response)) => response,
             // A stage has noticed the deadline before the timer has.
             Outcome::Completed(Err(status)) if matches!(status.code, 500 | 504) && self.is_late() => {
                 self.timed_out()

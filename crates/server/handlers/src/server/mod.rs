@@ -26,8 +26,10 @@ use pintle_meta::evaluation::LongEvaluations;
 use pintle_meta::value::STACK_SIZE;
 use pintle_meta::{GroupResource, Status, Value};
 use pintle_resources::{
-    Aggregation, ClusterServices, Conversions, Crds, Peers, Placements, ResourceEndpoint, ServedResources,
+    Aggregation, ClusterServices, Conversions, Crds, OpenApiGenerator, Peers, Placements, ResourceEndpoint,
+    ServedResources,
 };
+use pintle_schema::types::SchemaCache;
 use pintle_sources::Sources;
 use pintle_transport::{Kubelets, MovableConnections, UpgradedConnections};
 use pintle_watchcache::{Freshness, WatchCache};
@@ -105,6 +107,10 @@ pub struct Apis {
     pub placements: Placements,
     /// Webhooks that convert custom objects.
     pub conversions: Conversions,
+    /// Compiled schemas of CRDs.
+    pub schemas: SchemaCache,
+    /// Generates and caches the OpenAPI documents.
+    pub openapi: OpenApiGenerator,
     /// Extension API servers.
     pub aggregation: Aggregation,
     /// Other API servers on the same storage.
@@ -130,6 +136,8 @@ impl Apis {
             crds: Crds::new(cache),
             placements: Placements::new(cache),
             conversions: Conversions::new(services, cache.caches()),
+            schemas: SchemaCache::new(cache.caches()),
+            openapi: OpenApiGenerator::new(cache.caches(), config.build.commit),
             aggregation,
             peers: Peers::new(config, &built_in),
             served: ArcSwap::from_pointee(built_in),

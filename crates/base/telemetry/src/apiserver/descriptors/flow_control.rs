@@ -89,4 +89,5 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     ours("pintle_memory_closed_connections_total", Counter, "Connections that were closed to free memory."),
     ours("pintle_memory_limit_bytes", Gauge, "Memory limit of the process."),
     ours("pintle_memory_rejected_requests_total", Counter, "Requests that were rejected for lack of memory."),
+    ours("pintle_memory_waiting_requests", Gauge, "Requests that wait for memory."),
 ];

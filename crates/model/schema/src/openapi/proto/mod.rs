@@ -10,11 +10,11 @@ pub use repair::repair_v2;
 
 use crate::protobuf::wire::{FieldContent, Fields, ReverseWriter};
 use bytes::Bytes;
-use pintle_meta::{List, Map, Str, Value};
+use pintle_meta::{List, Map, Value};
 use table::{Field, Message, Messages, NAME, Shape, Source, Ty, VALUE, YAML};
 
 /// A version of the documents' protobuf form.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Form {
     /// `application/com.github.proto-openapi.spec.v2.v1.0+protobuf`
     V2,
@@ -33,28 +33,23 @@ pub fn v3(document: &Value) -> Bytes {
     encode(Form::V3, document)
 }
 
-/// Protobuf form of each of the named `members` of a message such as `Paths`. The message is their concatenation. A
-/// member that is nested too deeply is empty.
+/// Protobuf form of one member of a message such as `Paths`. The message is the concatenation of its members. A member
+/// that is nested too deeply is empty.
 ///
 /// # Panics
 /// If the form has no such message.
-pub fn members(form: Form, message: &str, members: &Map) -> Vec<Bytes> {
+pub fn member(form: Form, message: &str, name: &str, value: &Value) -> Bytes {
     let messages = Messages::of(form);
-    let mut encoded = Vec::with_capacity(members.len());
-    for (name, value) in members.iter() {
-        let member = Value::from([(name.as_str(), value.clone())]);
-        let mut out = ReverseWriter::with_capacity(4096);
-        put_message(&messages, messages.get(message), &member, &mut out);
-        encoded.push(out.finish().unwrap_or_default());
-    }
-    encoded
+    let mut out = ReverseWriter::with_capacity(4096);
+    put_message(messages, messages.get(message), &Value::from([(name, value.clone())]), &mut out);
+    out.finish().unwrap_or_default()
 }
 
 /// Protobuf form of a document in either version.
 pub fn encode(form: Form, document: &Value) -> Bytes {
     let messages = Messages::of(form);
     let mut out = ReverseWriter::with_capacity(64 * 1024);
-    put_message(&messages, messages.document(), document, &mut out);
+    put_message(messages, messages.document(), document, &mut out);
     // A document that is nested more deeply than the writer allows has no protobuf form.
     out.finish().unwrap_or_default()
 }
@@ -160,7 +155,7 @@ pub struct DecodeError;
 /// [`DecodeError`] if the message is invalid.
 pub fn decode(form: Form, bytes: &[u8], yaml: &dyn Fn(&str) -> Value) -> Result<Value, DecodeError> {
     let messages = Messages::of(form);
-    Reader { messages: &messages, yaml }.message(messages.document(), bytes).ok_or(DecodeError)
+    Reader { messages, yaml }.message(messages.document(), bytes).ok_or(DecodeError)
 }
 
 struct Reader<'a> {
@@ -211,9 +206,7 @@ impl Reader<'_> {
                 }
                 list.as_list_mut()?.push(item);
             }
-            Source::Member(key) => {
-                members.insert(Str::from(key.as_str()), self.value(field.ty, content)?);
-            }
+            Source::Member(key) => merge(members.entry(key), self.value(field.ty, content)?),
             Source::Extensions | Source::Entries => {
                 let FieldContent::Bytes(bytes) = content else { return None };
 
@@ -241,6 +234,18 @@ impl Reader<'_> {
             (Ty::Message(name), FieldContent::Bytes(bytes)) => self.message(self.messages.get(name), bytes),
             _ => None,
         }
+    }
+}
+
+/// A message that occurs several times has the fields of all occurrences. Of any other value, the last one counts.
+fn merge(earlier: &mut Value, later: Value) {
+    match (earlier, later) {
+        (Value::Map(members), Value::Map(added)) => {
+            for (name, value) in added.iter() {
+                merge(members.entry(name), value.clone());
+            }
+        }
+        (earlier, later) => *earlier = later,
     }
 }
 

@@ -14,8 +14,7 @@ const DEPTH_MAX: usize = 500;
 /// the names of those that had errors.
 pub fn repair_v2(document: &mut Value, base: &Value) -> Vec<String> {
     let messages = Messages::of(Form::V2);
-    let mut repair =
-        Repair { messages: &messages, targets: HashSet::new(), has_changed: false, changed: Vec::new() };
+    let mut repair = Repair { messages, targets: HashSet::new(), has_changed: false, changed: Vec::new() };
 
     // Each definition that is an object stays. A parameter may not, so these become targets after their repair.
     repair.add_targets("definitions", [base, document]);

@@ -3,6 +3,7 @@
 use super::Form;
 use pintle_meta::Value;
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 const FACTS: &str = include_str!("../../../data/gnostic.facts");
 
@@ -59,13 +60,18 @@ pub(super) enum Source {
 }
 
 impl Messages {
-    /// Reads the table of a form.
-    pub(super) fn of(form: Form) -> Messages {
-        let version = match form {
-            Form::V2 => "v2 ",
-            Form::V3 => "v3 ",
-        };
-        Messages(FACTS.lines().filter_map(|line| line.strip_prefix(version)).map(parse_message).collect())
+    /// The table of a form.
+    pub(super) fn of(form: Form) -> &'static Messages {
+        static V2: LazyLock<Messages> = LazyLock::new(|| Messages::read("v2 "));
+        static V3: LazyLock<Messages> = LazyLock::new(|| Messages::read("v3 "));
+        match form {
+            Form::V2 => &V2,
+            Form::V3 => &V3,
+        }
+    }
+
+    fn read(prefix: &str) -> Messages {
+        Messages(FACTS.lines().filter_map(|line| line.strip_prefix(prefix)).map(parse_message).collect())
     }
 
     pub(super) fn get(&self, name: &str) -> &Message {

@@ -8,11 +8,11 @@ use pintle_context::ObjectRef;
 use pintle_identity::{AUTHENTICATED, MASTERS, User};
 use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Object, Status, Str, UngatedChange, Value};
 use pintle_resources::{
-    Aggregation, EntryMemo, ExtensionClient, ExtensionEvent, ResourceEndpoint, cache_status, decode_entry,
-    decoded_size,
+    Aggregation, EntryMemo, ExtensionClient, ExtensionEvent, Reads, ResourceEndpoint, cache_status,
+    decode_entry, decoded_size,
 };
 use pintle_storage::Revision;
-use pintle_watchcache::{Entry, Error as CacheError, Freshness, ListReader, ListRequest, ResourceView};
+use pintle_watchcache::{Entry, Error as CacheError, Freshness, ListRequest, ResourceView};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -21,8 +21,6 @@ use tokio::task::JoinSet;
 
 /// Maximum size of the decoded parameters of a policy, in bytes.
 const DECODED_MAX: usize = 6 * 1024 * 1024;
-/// Bytes of the stored objects that are converted at once. The last object may exceed this.
-const BATCH_BYTES: usize = 1 << 20;
 
 /// Object that a binding refers to.
 pub(super) enum Param<'a> {
@@ -247,45 +245,35 @@ impl ParamKind {
         context: &AdmissionContext<'_>,
     ) -> Result<Vec<Param<'_>>, Status> {
         let mut listed = view.read_list(request, None).await.map_err(cache_status)?;
+        // The webhook may change labels.
+        if let Some(converter) = context.request.conversions.converter(endpoint, Reads::Objects) {
+            listed = listed.converted_by(converter, None);
+        }
+
         let mut params = Vec::new();
         let mut selected_bytes = 0;
-        loop {
-            let mut batch = next_batch(&mut listed).await?;
-            if batch.is_empty() {
-                return Ok(params);
+        while let Some(entry) = listed.next().await.map_err(cache_status)? {
+            let labels = entry.labels().map_err(|_| cache_status(CacheError::damaged(&entry)))?;
+            if !selector.matches_by(|key| labels.get(key)) {
+                continue;
             }
 
-            // The webhook may change labels.
-            if endpoint.resource.strategy.conversion_webhook().is_some() {
-                batch = context
-                    .request
-                    .conversions
-                    .entries(&endpoint.resource, endpoint.version(), batch)
-                    .await?;
+            selected_bytes += decoded_size(&entry);
+            if view.is_cached() || selected_bytes <= DECODED_MAX {
+                params.push(Param::Loaded(self.object(endpoint, entry, context).await?));
+                continue;
             }
 
-            for entry in batch {
-                let labels = entry.labels().map_err(|_| cache_status(CacheError::damaged(&entry)))?;
-                if !selector.matches_by(|key| labels.get(key)) {
-                    continue;
-                }
-
-                selected_bytes += decoded_size(&entry);
-                if view.is_cached() || selected_bytes <= DECODED_MAX {
-                    params.push(Param::Loaded(self.object(endpoint, entry, context).await?));
-                    continue;
-                }
-
-                params.push(Param::Deferred(Box::new(DeferredParam {
-                    kind: self,
-                    endpoint: endpoint.clone(),
-                    view: view.clone(),
-                    namespace: entry.namespace().into(),
-                    name: entry.name().into(),
-                    revision: listed.revision(),
-                })));
-            }
+            params.push(Param::Deferred(Box::new(DeferredParam {
+                kind: self,
+                endpoint: endpoint.clone(),
+                view: view.clone(),
+                namespace: entry.namespace().into(),
+                name: entry.name().into(),
+                revision: listed.revision(),
+            })));
         }
+        Ok(params)
     }
 
     async fn object(
@@ -298,29 +286,16 @@ impl ParamKind {
         let id = entry.id().map(|id| (id, endpoint.resource.generation));
         let caches = context.cluster.cache.caches();
         let decoded = self.decoded.get_or_init(|| EntryMemo::new(caches, "policy_parameters", DECODED_MAX));
-        if let Some(object) = id.and_then(|id| decoded.get(id)) {
+        if let Some(object) = id.and_then(|id| decoded.get(&id)) {
             return Ok(object);
         }
 
         let object = Arc::new(decode_entry(&endpoint.resource, endpoint.version(), &entry)?);
         if let Some(id) = id {
-            decoded.keep(id, decoded_size(&entry), Arc::clone(&object));
+            decoded.insert(id, decoded_size(&entry), Arc::clone(&object));
         }
         Ok(object)
     }
-}
-
-/// The next entries of a list, with about [`BATCH_BYTES`]; none at its end.
-async fn next_batch(listed: &mut ListReader) -> Result<Vec<Arc<Entry>>, Status> {
-    let mut batch = Vec::new();
-    let mut bytes = 0;
-    while bytes < BATCH_BYTES
-        && let Some(entry) = listed.next().await.map_err(cache_status)?
-    {
-        bytes += entry.size();
-        batch.push(entry);
-    }
-    Ok(batch)
 }
 
 impl Param<'_> {

@@ -68,9 +68,8 @@ impl ImagePolicyWebhook {
             backoff: WebhookRetry { initial, ..WebhookRetry::default() },
             allow_ttl,
             deny_ttl,
-            responses: Arc::new(TtlCache::new(CACHE_SIZE)),
+            responses: Arc::new(TtlCache::new(&settings.caches, "image_policy_webhook", CACHE_SIZE)),
         };
-        settings.caches.add("image_policy_webhook", &backend.responses);
 
         let default_allow = policy["defaultAllow"] == Value::Bool(true);
         Ok(ImagePolicyWebhook { backend: Arc::new(backend), default_allow })

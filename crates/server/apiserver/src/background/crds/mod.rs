@@ -44,8 +44,6 @@ const SYNC_INTERVAL_MIN: Duration = Duration::from_millis(20);
 const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longest wait for the last events of a resource whose watches end.
 const DELETIONS_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time after which compiled schemas are dropped that no request uses.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Adds the start hook at once. The returned task syncs CRDs until it is dropped.
 pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
@@ -116,14 +114,8 @@ impl CrdController {
     /// Syncs now and after each change.
     async fn run(mut self, server: &Arc<Server>, queue: &WorkQueue, changed: &Notify, edits: &Mutex<Edits>) {
         let mut outage = Outage::default();
-        let mut last_cleanup = Instant::now();
 
         loop {
-            if last_cleanup.elapsed() >= IDLE_TIMEOUT {
-                last_cleanup = Instant::now();
-                self.drop_idle_schemas(server);
-            }
-
             let next = Instant::now() + SYNC_INTERVAL_MIN;
             let edits = std::mem::take(&mut *edits.lock());
             let outcome = queue.run(self.update(server, edits)).await;
@@ -135,7 +127,7 @@ impl CrdController {
                 tokio::select! {
                     () = changed.notified() => {}
                     () = server.apis.crds.next_own_write(), if is_waiting => {}
-                    () = sleep(if is_waiting { NAMING_TIMEOUT } else { IDLE_TIMEOUT }) => {}
+                    () = sleep(NAMING_TIMEOUT), if is_waiting => {}
                 }
                 sleep_until(next).await;
             } else {
@@ -218,21 +210,6 @@ impl CrdController {
             missing.filter_map(|name| name.split_once('.')).map(|(_, group)| Str::from(group)).collect();
         changed.groups.extend(self.groups.incomplete.symmetric_difference(&incomplete).cloned());
         self.groups.incomplete = incomplete;
-    }
-
-    /// Requests that are running keep the old schemas.
-    fn drop_idle_schemas(&mut self, server: &Server) {
-        let mut changed = Changes::default();
-        for state in self.crds.values_mut() {
-            let was_idle = state.drop_idle_schemas();
-            if was_idle {
-                changed.groups.insert(state.group.clone());
-            }
-        }
-
-        if !changed.groups.is_empty() {
-            self.serve(server, &changed);
-        }
     }
 
     fn replace(&mut self, name: &str, new: CrdState, changed: &mut Changes) {
@@ -322,7 +299,7 @@ impl CrdController {
                 Err(status) if matches!(status.code, 404 | 409) => {}
                 Err(status) => failure = Some(status),
                 Ok(stored) => {
-                    let new = CrdState::stored(&stored, &self.crds[&name]);
+                    let new = CrdState::stored(server, &stored, &self.crds[&name]);
                     let mut changed = Changes::default();
                     self.replace(&name, new, &mut changed);
                     self.serve(server, &changed);

@@ -56,21 +56,22 @@ impl CrdState {
             }
         });
 
-        Ok(CrdState::new(&crd, entry.mod_revision(), source, false, old))
+        Ok(CrdState::new(server, &crd, entry.mod_revision(), source, false, old))
     }
 
     /// State after a write, whose response is `crd`.
-    pub(super) fn stored(crd: &Value, old: &CrdState) -> CrdState {
+    pub(super) fn stored(server: &Server, crd: &Value, old: &CrdState) -> CrdState {
         let revision = match ResourceVersion::parse(crd.resource_version()) {
             Ok(ResourceVersion::At(revision)) => Revision::new(revision),
             _ => old.revision,
         };
 
         let kept = crd.clone();
-        CrdState::new(crd, revision, Arc::new(move || kept.clone()), true, Some(old))
+        CrdState::new(server, crd, revision, Arc::new(move || kept.clone()), true, Some(old))
     }
 
     fn new(
+        server: &Server,
         crd: &Value,
         revision: Revision,
         source: CrdSource,
@@ -81,7 +82,7 @@ impl CrdState {
         let unchanged =
             old.filter(|old| old.response_hash == response_hash).and_then(|old| old.resource.as_ref());
         let generation = unchanged.map_or(revision.get(), |resource| resource.generation);
-        let resource = custom::resource(crd, generation, &source).map(Arc::new);
+        let resource = custom::resource(crd, generation, &source, &server.apis.schemas).map(Arc::new);
 
         CrdState {
             revision,
@@ -104,22 +105,6 @@ impl CrdState {
     /// What writes compare with the stored CRD.
     pub(super) fn synced(&self) -> SyncedCrd {
         SyncedCrd::new(self.revision, self.resource.as_deref())
-    }
-
-    /// Drops compiled schemas if no request has used them since the last call. Returns whether it did.
-    pub(super) fn drop_idle_schemas(&mut self) -> bool {
-        let Some(resource) = &self.resource else { return false };
-        let schemas = resource.versions.iter().filter_map(|version| version.schema.open());
-
-        // All are checked, because that begins their next interval.
-        let (idle, busy): (Vec<_>, Vec<_>) = schemas.partition(|schema| schema.is_idle());
-        if idle.is_empty() || busy.iter().any(|schema| schema.is_compiled()) {
-            return false;
-        }
-
-        let crd = (self.source)();
-        self.resource = custom::resource(&crd, resource.generation, &self.source).map(Arc::new);
-        true
     }
 
     /// Whether this state is at least as new as the entry, and need not be read from it.

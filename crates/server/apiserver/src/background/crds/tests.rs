@@ -30,6 +30,8 @@ impl Cluster {
             halt.clone().run_until_cancelled_owned(cleanup::forget_replaced_resources(Arc::clone(&server))),
         );
 
+        tasks.spawn(halt.clone().run_until_cancelled_owned(cleanup::drop_unused_values(Arc::clone(&server))));
+
         let cluster = Cluster { server, _shutdown: halt.drop_guard() };
         while cluster.server.apis.crds.wait_for("example.com", "none").await.is_err() {
             tokio::task::yield_now().await;
@@ -104,11 +106,11 @@ async fn schema_of_an_unchanged_crd_is_freed_after_each_pause() {
         tabs.metrics(&cluster.server.monitoring.requests, labels);
         loopback::create(&cluster.server, &tabs, named(name)).await.unwrap();
 
-        let schema = Arc::downgrade(tabs.version().schema.open().unwrap().structural().unwrap());
-        drop(tabs);
+        let schema = Arc::downgrade(&tabs.version().schema.open().unwrap().compiled());
         assert_ne!(schema.strong_count(), 0);
 
-        sleep(3 * IDLE_TIMEOUT).await;
+        // Also while the resource is in use, as by an idle watch.
+        sleep(Duration::from_secs(15 * 60)).await;
         assert_eq!(schema.strong_count(), 0, "{name}");
     }
 }

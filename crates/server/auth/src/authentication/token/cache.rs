@@ -31,26 +31,18 @@ type Lookup = BoxFuture<'static, Outcome>;
 #[derive(Debug)]
 pub(super) struct TokenCache {
     secret: CacheSecret,
-    users: Arc<TtlCache<CacheKey, Arc<TokenUser>>>,
+    users: TtlCache<CacheKey, Arc<TokenUser>>,
     /// Weak, so that a lookup ends when all requests that wait for it have ended.
     lookups: Mutex<HashMap<CacheKey, WeakShared<Lookup>>>,
 }
 
-impl Default for TokenCache {
-    fn default() -> TokenCache {
-        TokenCache {
-            secret: CacheSecret::default(),
-            users: Arc::new(TtlCache::new(TOKENS_MAX)),
-            lookups: Mutex::default(),
-        }
-    }
-}
-
 impl TokenCache {
     pub(super) fn new(caches: &Caches) -> TokenCache {
-        let cache = TokenCache::default();
-        caches.add("tokens", &cache.users);
-        cache
+        TokenCache {
+            secret: CacheSecret::default(),
+            users: TtlCache::new(caches, "tokens", TOKENS_MAX),
+            lookups: Mutex::default(),
+        }
     }
 
     pub(super) fn key(&self, token: &str, audiences: &[String]) -> CacheKey {
@@ -61,7 +53,7 @@ impl TokenCache {
     /// waits for the same lookup, its outcome is used, even if that request ends earlier.
     pub(super) async fn get_or(&self, key: CacheKey, lookup: impl FnOnce() -> Lookup) -> Outcome {
         // Unlike in kube-apiserver, a token does not outlive its service account or pod.
-        if let Some(user) = self.users.peek(&key)
+        if let Some(user) = self.users.get(&key)
             && user.objects.iter().all(ObjectInUse::exists)
         {
             return Ok(user);
@@ -70,7 +62,7 @@ impl TokenCache {
         let outcome = self.share(key, lookup).await;
         // Requests that shared the lookup do not extend the time.
         if let Ok(user) = &outcome
-            && self.users.peek(&key).is_none_or(|cached| cached.objects != user.objects)
+            && self.users.get(&key).is_none_or(|cached| cached.objects != user.objects)
         {
             self.users.insert(key, Arc::clone(user), TTL);
         }
@@ -146,7 +138,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_valid_tokens_are_cached_for_ten_seconds() {
-        let cache = TokenCache::default();
+        let cache = TokenCache::new(&Caches::default());
         let lookups = Arc::new(AtomicUsize::new(0));
         let find = async |is_valid: bool| {
             let lookups = Arc::clone(&lookups);
@@ -175,7 +167,7 @@ mod tests {
 
     #[tokio::test]
     async fn shared_lookup_goes_on_when_its_first_caller_leaves() {
-        let cache = TokenCache::default();
+        let cache = TokenCache::new(&Caches::default());
         let release = Arc::new(Notify::new());
         let lookups = AtomicUsize::new(0);
         let find = || {
@@ -214,14 +206,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn lookup_has_a_time_limit() {
-        let cache = TokenCache::default();
+        let cache = TokenCache::new(&Caches::default());
         let outcome = cache.get_or(cache.key("a", &[]), || std::future::pending().boxed()).await;
         assert_eq!(outcome, Err(TokenError("context deadline exceeded".to_owned())));
     }
 
     #[tokio::test(start_paused = true)]
     async fn cache_is_bounded() {
-        let cache = TokenCache::default();
+        let cache = TokenCache::new(&Caches::default());
         for number in 0..=TOKENS_MAX {
             let lookup = || std::future::ready(Ok(Arc::default())).boxed();
             assert!(cache.get_or(cache.key(&number.to_string(), &[]), lookup).await.is_ok());

@@ -83,12 +83,19 @@ impl TokenError {
 }
 
 /// Authenticators for tokens, with a cache.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Tokens {
     authenticators: Arc<[Box<dyn TokenAuthenticator>]>,
     /// Audiences of this API server.
     audiences: Vec<String>,
     cache: TokenCache,
+}
+
+/// Accepts no token.
+impl Default for Tokens {
+    fn default() -> Tokens {
+        Tokens::new(Vec::new(), Vec::new(), &Caches::default())
+    }
 }
 
 impl Tokens {

@@ -165,13 +165,13 @@ impl NodeObjects {
     }
 
     fn references(&self, pod: &Entry) -> Result<Arc<PodReferences>, Status> {
-        if let Some(references) = pod.id().and_then(|id| self.references.get(id)) {
+        if let Some(references) = pod.id().and_then(|id| self.references.get(&id)) {
             return Ok(references);
         }
 
         let references = Arc::new(PodReferences::of(&self.pods.decode_part(pod, &POD_REFERENCES)?));
         if let Some(id) = pod.id() {
-            self.references.keep(id, references.size(), Arc::clone(&references));
+            self.references.insert(id, references.size(), Arc::clone(&references));
         }
         Ok(references)
     }

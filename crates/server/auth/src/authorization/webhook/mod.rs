@@ -153,8 +153,7 @@ struct ResponseCache {
 impl ResponseCache {
     /// Keeps responses for these times; zero for not at all.
     fn new(authorized_ttl: Duration, unauthorized_ttl: Duration, caches: &Caches) -> ResponseCache {
-        let responses = Arc::new(TtlCache::new(RESPONSES_MAX));
-        caches.add("authorization_webhook", &responses);
+        let responses = Arc::new(TtlCache::new(caches, "authorization_webhook", RESPONSES_MAX));
         ResponseCache { responses, authorized_ttl, unauthorized_ttl }
     }
 

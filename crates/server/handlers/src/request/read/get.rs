@@ -8,7 +8,7 @@ use pintle_auth::Authorized;
 use pintle_context::{Query, check_object_name};
 use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::{ResourceVersion, Status, Value};
-use pintle_resources::{Conversions, ResourceEndpoint, cache_status, decode_entry};
+use pintle_resources::{Conversions, Reads, ResourceEndpoint, cache_status, decode_entry};
 use pintle_storage::Revision;
 use pintle_transport::Response;
 use pintle_watchcache::{Entry, Freshness};
@@ -55,7 +55,9 @@ pub(super) async fn get(
     }
 
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?.for_read(&request.received.head);
-    let entry = encoder.readable(entry).await?;
+    if let Some(converter) = encoder.converter(Reads::OnlyMetadata) {
+        entry = converter.convert(&[entry]).await?.remove(0);
+    }
     encoder.entry(entry).await
 }
 

@@ -1,6 +1,5 @@
 //! Reads the objects of a resource at one revision, with selectors and pages.
 
-use super::conversion::ConvertingSelection;
 use super::list_options::{ListOptions, ResourceVersionMatch, resource_version_in_storage};
 use super::selection_predicate::SelectionPredicate;
 use crate::request::respond::{ListMeta, ListPage, ResponseEncoder};
@@ -11,10 +10,10 @@ use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::names::{dns1123_label, path_segment_name};
 use pintle_meta::value::{Map, Value, parse, syntax_error, to_json};
 use pintle_meta::{ResourceVersion, Status};
-use pintle_resources::{ResourceEndpoint, cache_status};
+use pintle_resources::{Reads, ResourceEndpoint, cache_status};
 use pintle_storage::{KeyRange, Revision};
 use pintle_watchcache::{
-    Error as CacheError, Filter, Freshness, ListReader, ListRequest, Page, ResourceView,
+    Converter, Error as CacheError, Filter, Freshness, ListReader, ListRequest, Page, ResourceView,
 };
 use std::sync::Arc;
 
@@ -29,8 +28,8 @@ pub(crate) struct ListQuery<'a> {
     view: &'a ResourceView,
     scope: Scope,
     selection: SelectionPredicate,
-    /// `None` if the selectors need no conversion webhook.
-    converter: Option<Arc<ConvertingSelection>>,
+    /// `None` if the objects are read as they are stored.
+    converter: Option<Arc<dyn Converter>>,
     start: Start,
 }
 
@@ -50,13 +49,17 @@ impl<'a> ListQuery<'a> {
         let start = Start::new(options, scope.name.is_some(), view.is_cached())?;
 
         let selection = SelectionPredicate::new(endpoint, view, options);
-        let converter = ConvertingSelection::new(server, endpoint, &selection);
+        let mut converter = None;
+        if selection.needs_converted_objects() {
+            // Even for labels: while the webhook is down, a delete must not select by those of another version.
+            converter = server.apis.conversions.converter(endpoint, Reads::Objects);
+        }
         Ok(ListQuery { view, scope, selection, converter, start })
     }
 
-    /// See [`ConvertingSelection::for_read`].
+    /// The same list, whose objects `encoder` can encode.
     pub(super) fn for_read(self, encoder: &ResponseEncoder) -> ListQuery<'a> {
-        ListQuery { converter: self.converter.map(|converter| converter.for_read(encoder)), ..self }
+        ListQuery { converter: encoder.converter(self.selection.reads()), ..self }
     }
 
     /// Starts to read at the first key. The reader may return more objects than the limit.
@@ -102,12 +105,13 @@ impl<'a> ListQuery<'a> {
         let request =
             ListRequest::new(range, freshness).limit(self.start.limit).field(self.selection.indexed());
 
-        let filter: Option<Arc<dyn Filter>> =
+        let mut filter: Option<Arc<dyn Filter>> =
             if self.selection.is_everything() { None } else { Some(Arc::new(self.selection.clone())) };
+        let after_conversion = if self.selection.needs_converted_objects() { filter.take() } else { None };
         let objects = self.view.read_list(&request, filter).await.map_err(|error| self.to_status(error))?;
 
         Ok(match self.converter.clone() {
-            Some(converter) => objects.converted_by(converter),
+            Some(converter) => objects.converted_by(converter, after_conversion),
             None => objects,
         })
     }
@@ -119,6 +123,11 @@ impl<'a> ListQuery<'a> {
     pub(crate) async fn page(&self, objects: ListReader) -> Result<ListPage, Status> {
         let revision = objects.revision();
         let page = match self.start.limit {
+            // All objects are converted before the response begins, so that a failure of the webhook becomes its status.
+            // The response then takes them from the cache.
+            0 if self.converter.is_some() => {
+                objects.page(u64::MAX).await.map_err(|error| self.to_status(error))?
+            }
             0 => Page { objects, next: None },
             limit => objects.page(limit).await.map_err(|error| self.to_status(error))?,
         };

@@ -2,7 +2,6 @@
 //! not in it.
 
 mod component_statuses;
-mod conversion;
 mod get;
 mod list;
 mod list_options;
@@ -10,6 +9,7 @@ mod list_query;
 mod selection_predicate;
 mod watch;
 mod watch_body;
+mod watch_conversion;
 mod watch_events;
 mod watch_gzip;
 mod watch_memory;

@@ -11,7 +11,7 @@ use pintle_cel::{ShardField, ShardSelector};
 use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::ResourceEndpoint;
+use pintle_resources::{Reads, ResourceEndpoint};
 use pintle_schema::form;
 use pintle_schema::resource::Version;
 use pintle_schema::serve::StoredField;
@@ -83,15 +83,18 @@ impl SelectionPredicate {
         self.labels.is_everything() && self.fields.is_everything() && self.shard.is_none()
     }
 
-    /// Whether the selectors depend on nothing but name, namespace and UID, which no conversion changes.
-    pub(crate) fn reads_only_keys(&self) -> bool {
-        self.labels.is_everything() && self.reads_only_metadata()
+    /// Whether the selectors can't be applied to objects as they are stored. They see labels and fields as they are in the
+    /// version of the request, and a webhook may change all but the name, the namespace and the UID.
+    pub(crate) fn needs_converted_objects(&self) -> bool {
+        let reads_only_keys = self.labels.is_everything() && self.reads() == Reads::OnlyMetadata;
+        self.endpoint.resource.strategy.conversion_webhook().is_some() && !reads_only_keys
     }
 
-    /// Whether the selectors read nothing but names, namespaces, UIDs and labels.
-    pub(crate) fn reads_only_metadata(&self) -> bool {
+    /// Whether the selectors read more than names, namespaces, UIDs and labels.
+    pub(crate) fn reads(&self) -> Reads {
         let mut fields = self.fields.requirements().iter().map(|requirement| requirement.field.as_str());
-        fields.all(|field| matches!(field, "metadata.name" | "metadata.namespace"))
+        let is_in_key = |field| matches!(field, "metadata.name" | "metadata.namespace");
+        if fields.all(is_in_key) { Reads::OnlyMetadata } else { Reads::Objects }
     }
 
     /// Whether the selectors may have to decode an object. A filter can't wait, so its caller must then be able to get a

@@ -3,10 +3,10 @@
 //! The watch cache takes as much as possible of the selectors in an index, and the rest in a filter that all watches
 //! with these selectors share.
 
-use super::conversion::ConvertingSelection;
 use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
 use super::watch_body::WatchBody;
+use super::watch_conversion::WatchConversion;
 use super::watch_events::WatchEvents;
 use super::watch_gzip::GzipWatchBody;
 use super::watch_memory::WatchMemory;
@@ -64,11 +64,14 @@ pub(super) async fn watch(
 
     let may_decode = selection.may_decode();
     let mut watch = WatchRequest::new(start).scope(indexed_scope(&endpoint, &selection, namespace));
-    let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection)
-        .map(|selection| selection.for_read(&encoder));
-    if converting_selection.is_none() {
+    let converter = encoder.converter(selection.reads());
+    let mut after_conversion = None;
+    if selection.needs_converted_objects() {
+        after_conversion = Some(selection);
+    } else {
         watch = filtered(watch, &endpoint, &options, selection);
     }
+    let conversion = converter.map(|converter| WatchConversion::new(converter, after_conversion));
 
     view.check_reachable().map_err(cache_status)?;
     let oldest = match view.placement() {
@@ -97,7 +100,7 @@ pub(super) async fn watch(
             let events = WatchEvents::new(watcher, encoder, &options, timeout, client, open, metrics)
                 .listed_as(listed)
                 .with_faults(RequestFaults::of(&server, &request.received.head).cloned())
-                .selected_by(converting_selection, may_decode);
+                .converted_by(conversion, may_decode);
 
             let usage = &request.received.usage;
             let flow = usage.flow.get().expect("flow control comes before routing");

@@ -1,7 +1,7 @@
 //! Events of a watch: those of the watch cache, bookmarks, and the end by timeout, shutdown or handover.
 
-use super::conversion::ConvertingSelection;
 use super::list_options::ListOptions;
+use super::watch_conversion::WatchConversion;
 use super::watch_metrics::WatchMetrics;
 use crate::request::faults::RequestFaults;
 use crate::request::respond::ResponseEncoder;
@@ -14,6 +14,7 @@ use pintle_meta::Status;
 use pintle_sources::Sources;
 use pintle_transport::ClientConnection;
 use pintle_watchcache::{Delivery, EndReason, EventFormat, WatchEvent, Watcher};
+use std::future::ready;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -39,14 +40,14 @@ pub(super) struct WatchEvents {
     metrics: WatchMetrics,
     /// Its entry in the list of open watches.
     _listed: Option<pintle_context::ListedWatch>,
-    /// Selectors that the watcher can't apply, because they need a conversion webhook.
-    selection: Option<Arc<ConvertingSelection>>,
+    /// Only a resource with a conversion webhook has it.
+    conversion: Option<Box<WatchConversion>>,
     /// Only a test server has these.
     faults: Option<Arc<RequestFaults>>,
     /// Whether each step but that of a shared event needs a permit, because it may decode, convert or compute columns.
     always_needs_permit: bool,
-    /// Event that waits for a permit, or for the webhook that converts its object. It becomes `None` if it is not selected.
-    unfinished: Option<BoxFuture<'static, Result<Option<WatchEvent>, Status>>>,
+    /// Event that waits for a permit, or for the end of an injected lag.
+    unfinished: Option<BoxFuture<'static, Result<WatchEvent, Status>>>,
     /// What can happen between events.
     interrupts: Box<Interrupts>,
     /// Whether the bookmark after the initial events is still to be sent. The client has to request both.
@@ -102,7 +103,7 @@ impl WatchEvents {
             encoder: Box::new(encoder),
             metrics,
             _listed: None,
-            selection: None,
+            conversion: None,
             faults: None,
             unfinished: None,
             interrupts: Box::new(interrupts),
@@ -124,13 +125,15 @@ impl WatchEvents {
         WatchEvents { faults, ..self }
     }
 
-    /// Sends only the events that `selection` selects. `may_decode` is about the filter of the watcher.
-    pub(super) fn selected_by(
-        self,
-        selection: Option<Arc<ConvertingSelection>>,
-        may_decode: bool,
-    ) -> WatchEvents {
-        WatchEvents { selection, always_needs_permit: self.always_needs_permit || may_decode, ..self }
+    /// Sends the events that `conversion` makes. `may_decode` is about the filter of the watcher.
+    pub(super) fn converted_by(self, conversion: Option<WatchConversion>, may_decode: bool) -> WatchEvents {
+        let always_needs_permit = self.always_needs_permit || may_decode;
+        WatchEvents { conversion: conversion.map(Box::new), always_needs_permit, ..self }
+    }
+
+    /// Whether the watcher has delivered events that wait for their conversion.
+    fn is_converting(&self) -> bool {
+        self.conversion.as_ref().is_some_and(|conversion| conversion.holds_events())
     }
 
     /// Whether this is a streaming list whose initial events have not ended.
@@ -143,8 +146,9 @@ impl WatchEvents {
     /// Polls for an event that another watch has encoded. `None` means that there is work for
     /// [`poll_next`](Self::poll_next).
     pub(super) fn poll_shared(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        // The watcher knows neither what these selectors leave out, nor that its last event is not sent yet.
-        let is_unknown_to_watcher = self.selection.is_some() || self.unfinished.is_some();
+        // The watcher knows neither what later selectors leave out, nor that its last events are not sent yet.
+        let selects_later = self.conversion.as_ref().is_some_and(|conversion| conversion.selects());
+        let is_unknown_to_watcher = selects_later || self.is_converting() || self.unfinished.is_some();
         if is_unknown_to_watcher || self.faults.is_some() || self.is_over || self.streak >= STREAK_MAX {
             return Poll::Ready(None);
         }
@@ -173,7 +177,7 @@ impl WatchEvents {
             if self.always_needs_permit {
                 ready!(WorkPermit::poll_acquire());
             }
-            if self.streak >= STREAK_MAX {
+            if self.streak >= STREAK_MAX && self.unfinished.is_none() && !self.is_converting() {
                 self.streak = 0;
                 // A busy watch gets its bookmarks and its timeout, too.
                 if !self.watcher.is_within_revision()
@@ -187,36 +191,32 @@ impl WatchEvents {
             if let Some(unfinished) = &mut self.unfinished {
                 // Nothing else is sent meanwhile: a bookmark would be newer than this event.
                 let mut permit = ready!(WorkPermit::poll_acquire());
-                let converted = ready!(unfinished.as_mut().poll(cx));
+                let finished = ready!(unfinished.as_mut().poll(cx));
                 self.unfinished = None;
-                self.streak += 1;
 
-                let bytes = match converted {
-                    Ok(Some(event)) => self.event(&mut permit, &event),
-                    Ok(None) => continue,
+                let bytes = match finished {
+                    Ok(event) => self.event(&mut permit, &event),
                     Err(status) => self.error(&status),
                 };
                 self.note_sent();
                 return Poll::Ready(Some(bytes));
             }
 
-            let bytes = match self.watcher.poll_next(cx) {
-                Poll::Ready(Delivery::Event(event)) if self.faults.is_some() => {
-                    self.inject_fault(&event);
-                    continue;
+            let polled = match &mut self.conversion {
+                Some(conversion) => conversion.poll_next(&mut self.watcher, cx),
+                None => self.watcher.poll_next(cx).map(|delivery| Ok(Some(delivery))),
+            };
+            self.streak = self.streak.saturating_add(u8::from(polled.is_ready()));
+
+            let bytes = match polled {
+                Poll::Ready(Ok(Some(Delivery::Event(event)))) if self.faults.is_some() => {
+                    self.inject_fault(event);
+                    None
                 }
-                Poll::Ready(Delivery::Event(event))
-                    if self.selection.is_some() || self.encoder.has_webhook() =>
-                {
-                    self.unfinished = Some(self.convert(event));
-                    continue;
-                }
-                Poll::Ready(delivery) => {
-                    let bytes = self.deliver(delivery);
-                    // An unfinished event counts when it is sent. The end of a streak must not let a bookmark overtake it.
-                    self.streak += u8::from(self.unfinished.is_none());
-                    bytes
-                }
+                Poll::Ready(Ok(Some(delivery))) => self.deliver(delivery),
+                Poll::Ready(Ok(None)) => None,
+                Poll::Ready(Err(status)) => Some(self.error(&status)),
+                Poll::Pending if self.is_converting() => return Poll::Pending,
                 Poll::Pending => {
                     self.streak = 0;
                     ready!(self.poll_interrupts(cx))
@@ -240,40 +240,27 @@ impl WatchEvents {
 
     /// Makes the event the unfinished one, unless a fault ends the watch. Initial events get no fault, or a long list
     /// would never be complete.
-    fn inject_fault(&mut self, event: &WatchEvent) {
-        let converted = self.convert(event.clone());
+    fn inject_fault(&mut self, event: WatchEvent) {
         let (Some(faults), Some(received)) = (&self.faults, event.received) else {
-            self.unfinished = Some(converted);
+            self.unfinished = Some(Box::pin(ready(Ok(event))));
             return;
         };
 
         match faults.choose_for_event(event.entry.namespace()) {
-            None => self.unfinished = Some(converted),
+            None => self.unfinished = Some(Box::pin(ready(Ok(event)))),
             Some(Chosen { fault: Fault::WatchEnd, .. }) => self.is_over = true,
             Some(Chosen { fault: Fault::WatchExpiry, .. }) => {
                 let expired = Status::expired("too old resource version (injected fault)");
-                self.unfinished = Some(Box::pin(std::future::ready(Err(expired))));
+                self.unfinished = Some(Box::pin(ready(Err(expired))));
             }
             Some(Chosen { duration, .. }) => {
                 // The lag counts from the change, so the lags of several events don't add up.
                 self.unfinished = Some(Box::pin(async move {
                     sleep_until(received + duration).await;
-                    converted.await
+                    Ok(event)
                 }));
             }
         }
-    }
-
-    fn convert(&self, event: WatchEvent) -> BoxFuture<'static, Result<Option<WatchEvent>, Status>> {
-        if let Some(selection) = self.selection.clone() {
-            return Box::pin(async move { selection.event(event).await });
-        }
-
-        let encoder = self.encoder.clone();
-        Box::pin(async move {
-            let entry = encoder.readable(Arc::clone(&event.entry)).await?;
-            Ok(Some(WatchEvent { entry, ..event }))
-        })
     }
 
     /// Waits for the timer or a signal, and handles it.
@@ -321,7 +308,7 @@ impl WatchEvents {
     fn copy_or_put_off(&mut self, event: WatchEvent) -> Option<Bytes> {
         let copy = || self.encoder.copied_event(&event).ok_or(());
         let Ok(bytes) = self.watcher.encode_once(&event, &self.format, copy) else {
-            self.unfinished = Some(Box::pin(std::future::ready(Ok(Some(event)))));
+            self.unfinished = Some(Box::pin(ready(Ok(event))));
             return None;
         };
 

@@ -1,27 +1,33 @@
 //! Reservations of the memory that a request needs in the budget
 //! (docs/operations/flow-control.md#memory).
 //!
-//! A reservation may fail only while the request has stored nothing: 429 tells the client to send it again.
+//! A reservation may fail only while the request has stored nothing, because its handler then starts again when there
+//! is room. If the wait is over, 429 tells the client to send the request again.
 //!
 //! If requests arrive faster than they are authenticated, and exceed the budget by half of the margin, a
 //! heavy connection gets 429 at once. That response has no headers of flow control, and is not audited.
 
+use crate::server::Server;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, header};
 use http_body::{Body as _, Frame, SizeHint};
 use pintle_context::{Received, RequestInfo};
-use pintle_flowcontrol::memory::{Part, RequestMemory};
+use pintle_flowcontrol::memory::{MemoryWait, NoMemory, Part, RequestMemory};
 use pintle_meta::{Status, Value};
 use pintle_resources::no_memory_status;
 use pintle_resources::work_size::{self, COPIES};
+use pintle_transport::response::whole;
 use pintle_transport::{Body, BodyError, ProxiedResponse, Response};
+use std::ops::Range;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
+use tokio::time::Instant;
 
 /// Health checks. They are never rejected, and stay in the account of their connection.
 const HEALTH_CHECKS: [&str; 3] = ["/livez", "/readyz", "/healthz"];
+const FAILED_RESERVATIONS: &str = "x-pintle-failed-reservations";
 /// Length up to which a response is neither streamed nor compressed, in bytes.
 const SMALL_RESPONSE: usize = 128 * 1024;
 /// Length up to which the charge of its connection covers a WebSocket message, in bytes.
@@ -40,11 +46,16 @@ pub(crate) fn memory_of(head: &Parts) -> Option<Arc<RequestMemory>> {
     head.extensions.get::<MemoryOfRequest>()?.0.upgrade()
 }
 
-/// Moves the request to the account of its flow, with what is known of its needs before it runs.
+/// Moves the request to the account of its flow, with what is known of its needs before it runs. This wait for memory,
+/// and all later ones of its handler, end at `deadline`.
 ///
 /// # Errors
-/// 429 if the budget has no room for that flow.
-pub(crate) fn reserve_memory(received: &Received) -> Result<(), Status> {
+/// If the budget has no room for that flow in time.
+pub(crate) async fn reserve_memory(
+    server: &Server,
+    received: &Received,
+    deadline: Instant,
+) -> Result<(), NoMemory> {
     let Some(memory) = received.body.memory() else { return Ok(()) };
     let Some(flow) = received.usage.flow.get() else { return Ok(()) };
     let info = &received.info;
@@ -53,25 +64,58 @@ pub(crate) fn reserve_memory(received: &Received) -> Result<(), Status> {
     }
 
     pintle_retry::note_activity();
-    memory.report_to(&received.usage);
+    let usage = Arc::clone(&received.usage);
+    let injected_failures =
+        if server.config.faults.is_some() { injected_failures(&received.head) } else { 0..0 };
+    memory.set_wait(MemoryWait { usage, arrived: received.measured.arrived, deadline, injected_failures });
+
     let is_streamed = info.verb == "list" || (info.is_long_running() && info.verb != "watch");
-    let admitted = if is_streamed {
-        memory.admit(flow, Part::Response, STREAM_BYTES)
+    let (part, bytes) = if is_streamed {
+        (Part::Response, STREAM_BYTES)
     } else {
         let announced = received.body.size_hint().lower().min(super::BODY_MAX as u64) as usize;
-        memory.admit(flow, Part::Body, memory.reserved(Part::Body).max(COPIES * announced))
+        (Part::Body, memory.reserved(Part::Body).max(COPIES * announced))
     };
-    admitted.map_err(no_memory_status)
+    memory.admit_in_turn(flow, part, bytes).await
+}
+
+/// The reservations that a test wants to fail, from a header such as `2..3`. Only a server with API faults reads it.
+fn injected_failures(head: &Parts) -> Range<u32> {
+    let parse = || {
+        let (first, end) = head.headers.get(FAILED_RESERVATIONS)?.to_str().ok()?.split_once("..")?;
+        Some(first.parse().ok()?..end.parse().ok()?)
+    };
+    parse().unwrap_or(0..0)
 }
 
 /// Reserves memory for a body of which `length` bytes have arrived.
-pub(super) fn reserve_for_bytes(memory: &RequestMemory, length: usize) -> Result<(), Status> {
-    memory.try_reserve(Part::Body, COPIES * length).map_err(no_memory_status)
+pub(super) async fn reserve_for_bytes(memory: &RequestMemory, length: usize) -> Result<(), Status> {
+    memory.reserve(Part::Body, COPIES * length).await.map_err(no_memory_status)
 }
 
 /// Reserves memory for the decoding of a whole body.
 pub(super) fn reserve_for_decoding(memory: &RequestMemory, body: &[u8]) -> Result<(), Status> {
     memory.try_reserve(Part::Body, work_size::of_encoded(body)).map_err(no_memory_status)
+}
+
+/// Waits for the memory of a response that is made while it is sent, and for `work_bytes` before it begins.
+///
+/// # Errors
+/// 429 if the wait is over.
+pub(crate) async fn reserve_for_stream(head: &Parts, work_bytes: usize) -> Result<(), Status> {
+    let Some(memory) = memory_of(head) else { return Ok(()) };
+    memory.reserve(Part::Response, STREAM_BYTES + work_bytes).await.map_err(no_memory_status)
+}
+
+/// Waits for the memory that a list needs to send a stored object of this size.
+///
+/// # Errors
+/// 429 if the wait is over.
+pub(crate) async fn reserve_for_item(memory: &RequestMemory, size: usize) -> Result<(), Status> {
+    if size <= SMALL_RESPONSE {
+        return Ok(());
+    }
+    memory.reserve(Part::Response, GZIP_BYTES + list_buffers(size)).await.map_err(no_memory_status)
 }
 
 /// Whether this is an update, patch or delete that has not read its object yet, and so may still be rejected.
@@ -136,12 +180,21 @@ pub(crate) fn reserve_for_response(head: &Parts, response: Response) -> Result<R
     }
 
     let gzip = if head.headers.contains_key(header::ACCEPT_ENCODING) { GZIP_BYTES } else { 0 };
-    let bytes = gzip + if is_whole { length } else { list_buffers(length) };
+    // Many responses can have the same bytes of a cache. The one that holds them longest pays for them.
+    let shared = response.body().as_whole().filter(|whole| !whole.is_unique()).cloned();
+    let bytes = match &shared {
+        Some(_) => gzip,
+        None if is_whole => gzip + length,
+        None => gzip + list_buffers(length),
+    };
     if head.method == Method::GET && !is_health_check(head.uri.path()) {
         memory.try_reserve(Part::Response, bytes).map_err(no_memory_status)?;
     }
     memory.set(Part::Response, bytes);
 
+    if let Some(shared) = shared {
+        return Ok(response.map(|_| whole(memory.unsent_event(shared))));
+    }
     if is_whole {
         return Ok(response);
     }

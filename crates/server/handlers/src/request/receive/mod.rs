@@ -6,8 +6,8 @@ mod memory;
 
 pub(crate) use content_type::content_type;
 pub(crate) use memory::{
-    has_stored_nothing, memory_of, reserve_for_document, reserve_for_message, reserve_for_object,
-    reserve_for_response, reserve_for_values, reserve_memory,
+    has_stored_nothing, memory_of, reserve_for_document, reserve_for_item, reserve_for_message,
+    reserve_for_object, reserve_for_response, reserve_for_stream, reserve_for_values, reserve_memory,
 };
 
 use crate::request::respond;
@@ -158,14 +158,17 @@ fn parse_timeout(text: &str) -> Result<Option<Duration>, Status> {
 /// Size limit of a request body, in bytes.
 pub(crate) const BODY_MAX: usize = 3 * 1024 * 1024;
 
-/// Reads the whole body.
+/// Reads the whole body. A handler that starts again gets the same.
 ///
 /// # Errors
 /// 413 for a body above [`BODY_MAX`], 504 at the deadline, 400 if the connection breaks, 429 if the memory
 /// budget has no room for it.
 pub(crate) async fn read_body(body: Incoming, deadline: Option<Instant>) -> Result<Bytes, Status> {
     if body.is_end_stream() {
-        return Ok(Bytes::new());
+        let Some(memory) = body.memory() else { return Ok(Bytes::new()) };
+        let kept = memory.kept_body().unwrap_or_default();
+        reserve_for_decoding(memory, &kept)?;
+        return Ok(kept);
     }
 
     let collected = wait_for_client(collect(body));
@@ -200,7 +203,7 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
             return Err(Status::body_too_large(BODY_MAX));
         }
         if let Some(memory) = body.memory() {
-            reserve_for_bytes(memory, length)?;
+            reserve_for_bytes(memory, length).await?;
         }
 
         if first.is_empty() && all.is_empty() {
@@ -216,6 +219,7 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
 
     let whole = if all.is_empty() { first } else { all.freeze() };
     if let Some(memory) = body.memory() {
+        memory.keep_body(whole.clone());
         reserve_for_decoding(memory, &whole)?;
     }
     Ok(whole)

@@ -11,7 +11,7 @@ pub(crate) use accept::{Clause, accept_clauses};
 pub(crate) use document::{
     AUDIT_ID, document, enveloped, finish, internal_error, status, status_document, timed_out,
 };
-pub(crate) use encoder::{ListMeta, ListPage, ResponseEncoder, decode};
+pub(crate) use encoder::{Items, ListMeta, ListPage, ResponseEncoder, decode, streamed};
 pub(crate) use gzip::{GzipStream, accepts_gzip, compressed, set_gzip_headers};
 pub(crate) use negotiate::{
     As, DISCOVERY, Format, Negotiated, Route, asks_for_plain_object, negotiate, negotiate_kind,

@@ -101,18 +101,21 @@ impl Host for ServerHost<'_> {
         reserve_for_values(self.head, bytes)
     }
 
-    async fn in_served_version(&self, endpoint: &ResourceEndpoint, object: Value) -> Value {
+    async fn in_served_version(&self, endpoint: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
         let is_served =
             object.group_version_kind().is_some_and(|kind| self.server.served().of_kind(&kind).is_some());
         if is_served {
-            return object;
+            return Ok(object);
         }
 
-        // The client sees that the version is not served, and reports that.
-        self.convert(endpoint, &object).await.unwrap_or_else(|status| {
-            tracing::debug!(error = %status.message, "converting an object of history failed");
-            object
-        })
+        match self.convert(endpoint, &object).await {
+            // The client sees that the version is not served, and reports that. A lack of memory passes.
+            Err(status) if status.code != 429 => {
+                tracing::debug!(error = %status.message, "converting an object of history failed");
+                Ok(object)
+            }
+            converted => converted,
+        }
     }
 }
 

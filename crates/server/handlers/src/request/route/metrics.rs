@@ -3,7 +3,6 @@
 //! As on kube-apiserver, the second path has the results of health checks, and DELETE sets all counters to 0.
 //! Other formats are not served: clients that prefer OpenMetrics get the text format, too.
 
-use crate::request::respond;
 use crate::server::Server;
 use http::Method;
 use pintle_auth::Authorized;
@@ -26,17 +25,6 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let is_health = request.received.info.path == SLIS_PATH;
     let _one_at_a_time = server.monitoring.scraping.lock().await;
-    let exporter = server.monitoring.exporter.clone();
-    // It takes milliseconds, which other requests of this thread would wait.
-    let rendering = pintle_flowcontrol::cpu::spawn_blocking(move || {
-        exporter.render(|name| name.starts_with(HEALTH_CHECKS) == is_health)
-    });
-
-    Ok(match rendering.await {
-        Ok(text) => response::bytes(200, CONTENT_TYPE, text),
-        Err(error) => {
-            tracing::error!(%error, "rendering metrics failed; responding with 500");
-            respond::internal_error(&request.received.head.uri, "metrics can't be rendered")
-        }
-    })
+    let text = server.monitoring.exporter.render(|name| name.starts_with(HEALTH_CHECKS) == is_health);
+    Ok(response::bytes(200, CONTENT_TYPE, text))
 }

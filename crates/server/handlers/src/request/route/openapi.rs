@@ -2,15 +2,17 @@
 //! cache them by hash, so most requests get 304 or are never sent.
 
 use super::known_apis::KnownApis;
-use crate::request::respond::{Clause, accept_clauses};
+use crate::request::receive::reserve_for_stream;
+use crate::request::respond::{self, Clause, Items, accept_clauses};
 use crate::server::Server;
+use bytes::Bytes;
 use http::header::{self, HeaderName};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
 use httpdate::fmt_http_date;
 use pintle_auth::Authorized;
 use pintle_meta::Status;
-use pintle_resources::{Document, Documents};
+use pintle_resources::{Document, DocumentReader, Encoding, Index};
 use pintle_schema::openapi::v3_address;
 use pintle_transport::{Response, response};
 use std::sync::Arc;
@@ -18,6 +20,8 @@ use std::time::{Duration, SystemTime};
 
 /// Cache lifetime of a document that is requested by hash.
 const CACHE_LIFETIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+/// Bytes of a document that are copied into the response at a time.
+const PIECE_MAX: usize = 16 * 1024;
 
 /// Encoding of a document.
 #[derive(Clone, Copy)]
@@ -26,10 +30,10 @@ struct Form {
     subtype: &'static str,
     /// `Content-Type` of the response.
     content_type: &'static str,
-    protobuf: bool,
+    encoding: Encoding,
 }
 
-const JSON: Form = Form { subtype: "json", content_type: "application/json", protobuf: false };
+const JSON: Form = Form { subtype: "json", content_type: "application/json", encoding: Encoding::Json };
 const V2_TYPE: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 const V3_TYPE: &str = "application/com.github.proto-openapi.spec.v3.v1.0+protobuf";
 const V2_FORMS: [Form; 3] = [
@@ -44,26 +48,25 @@ const V3_FORMS: [Form; 3] = [
 ];
 
 const fn protobuf(subtype: &'static str, content_type: &'static str) -> Form {
-    Form { subtype, content_type, protobuf: true }
+    Form { subtype, content_type, encoding: Encoding::Protobuf }
 }
 
 /// Responds to `/openapi/v2`.
 ///
 /// # Errors
-/// 503 until the CRDs and APIServices are loaded, 500 when generating the document fails.
+/// 503 until the CRDs and APIServices are loaded, 429 if the wait for memory is over.
 pub(super) async fn v2(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     let head = &request.received.head;
     let Some(form) = choose(&head.headers, &V2_FORMS) else { return Ok(response::empty(406)) };
 
     let documents = Arc::clone(KnownApis::of(&server)?.served.documents());
-    generate(&documents, |documents| _ = documents.v2()).await?;
-    Ok(document(head, documents.v2(), form, documents.made()))
+    document(&server, head, &documents.v2(&server.apis.openapi), form, documents.made()).await
 }
 
 /// Responds to `/openapi/v3` and the paths below it.
 ///
 /// # Errors
-/// 503 until the CRDs and APIServices are loaded, 500 when generating the document fails.
+/// As for [`v2`].
 pub(super) async fn v3(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     let head = &request.received.head;
     let path = request.received.info.path.as_str();
@@ -71,46 +74,24 @@ pub(super) async fn v3(server: Arc<Server>, request: Authorized) -> Result<Respo
 
     let documents = Arc::clone(KnownApis::of(&server)?.served.documents());
     let Some(name) = path.strip_prefix("/openapi/v3/").filter(|name| !name.is_empty()) else {
-        generate(&documents, |documents| _ = documents.index()).await?;
-        let now = server.sources.now();
-        return Ok(index(head, documents.index(), now));
+        return Ok(index(head, documents.v3_index(&server.apis.openapi), server.sources.now()));
     };
 
-    if !documents.has(name) {
-        return Ok(response::empty(404));
-    }
+    let Some(found) = documents.v3(name, &server.apis.openapi) else { return Ok(response::empty(404)) };
     let Some(form) = choose(&head.headers, &V3_FORMS) else { return Ok(response::empty(406)) };
 
-    let wanted = name.to_owned();
-    generate(&documents, move |documents| _ = documents.v3(&wanted)).await?;
-    let Some(found) = documents.v3(name) else { return Ok(response::empty(404)) };
-
     let hash = request.received.query.first("hash").unwrap_or_default();
-    if hash.is_empty() {
-        return Ok(document(head, found, form, documents.made()));
-    }
-    if hash != found.hash {
+    if !hash.is_empty() && found.hash != hash {
         return Ok(moved(&v3_address(name, &found.hash), form));
     }
 
-    let mut response = document(head, found, form, documents.made());
-    set(response.headers_mut(), header::CACHE_CONTROL, "public, immutable");
-    let expires = fmt_http_date(server.sources.now() + CACHE_LIFETIME).replace("GMT", "UTC");
-    set(response.headers_mut(), header::EXPIRES, &expires);
+    let mut response = document(&server, head, &found, form, documents.made()).await?;
+    if !hash.is_empty() {
+        set(response.headers_mut(), header::CACHE_CONTROL, "public, immutable");
+        let expires = fmt_http_date(server.sources.now() + CACHE_LIFETIME).replace("GMT", "UTC");
+        set(response.headers_mut(), header::EXPIRES, &expires);
+    }
     Ok(response)
-}
-
-/// Generates a document on a blocking thread, because it takes long.
-async fn generate(
-    documents: &Arc<Documents>,
-    make: impl FnOnce(&Documents) + Send + 'static,
-) -> Result<(), Status> {
-    let documents = Arc::clone(documents);
-    let done = pintle_flowcontrol::cpu::spawn_blocking(move || make(&documents)).await;
-    done.map_err(|error| {
-        tracing::error!(%error, "OpenAPI document generation failed; responding with 500");
-        Status::internal("OpenAPI document generation failed")
-    })
 }
 
 fn choose(headers: &HeaderMap, forms: &[Form]) -> Option<Form> {
@@ -123,26 +104,54 @@ fn accepts(clause: &Clause, form: &Form) -> bool {
     fits(ty, "application") && fits(subtype, form.subtype)
 }
 
-fn document(head: &Parts, found: &Document, form: Form, changed: SystemTime) -> Response {
-    let mut response = if is_not_modified(&head.headers, found, changed) {
+async fn document(
+    server: &Server,
+    head: &Parts,
+    found: &Document<'_>,
+    form: Form,
+    changed: SystemTime,
+) -> Result<Response, Status> {
+    let mut response = if is_not_modified(&head.headers, &found.hash, changed) {
         response::empty(304)
     } else {
-        let chunks = if form.protobuf { &found.protobuf } else { &found.json };
-        response::chunks(200, form.content_type, Arc::clone(chunks))
+        reserve_for_stream(head, found.work_size()).await?;
+        let reader = server.apis.openapi.read(found, form.encoding).await;
+        let pieces = Pieces { reader, rest: Bytes::new() };
+        respond::streamed(form.content_type, Vec::new(), pieces, server.flows.threads.of_current_request())
+            .await?
     };
 
     let headers = response.headers_mut();
     set(headers, header::VARY, "Accept");
     set(headers, header::ETAG, &format!("\"{}\"", found.hash));
     set(headers, header::LAST_MODIFIED, &fmt_http_date(changed));
-    response
+    Ok(response)
 }
 
-fn index(head: &Parts, found: &Document, now: SystemTime) -> Response {
-    let mut response = if is_not_modified(&head.headers, found, now) {
+/// A document in pieces that are short however large a definition is. So a response has few bytes of its own.
+struct Pieces {
+    reader: DocumentReader,
+    /// What is left of the reader's last piece.
+    rest: Bytes,
+}
+
+impl Items for Pieces {
+    async fn add_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Status> {
+        if self.rest.is_empty() {
+            let Some(next) = self.reader.next().await else { return Ok(false) };
+            self.rest = next;
+        }
+
+        out.extend_from_slice(&self.rest.split_to(self.rest.len().min(PIECE_MAX)));
+        Ok(true)
+    }
+}
+
+fn index(head: &Parts, found: &Index, now: SystemTime) -> Response {
+    let mut response = if is_not_modified(&head.headers, &found.hash, now) {
         response::empty(304)
     } else {
-        response::chunks(200, "text/plain; charset=utf-8", Arc::clone(&found.json))
+        response::bytes(200, "text/plain; charset=utf-8", found.json.clone())
     };
 
     set(response.headers_mut(), header::ETAG, &format!("\"{}\"", found.hash));
@@ -150,10 +159,10 @@ fn index(head: &Parts, found: &Document, now: SystemTime) -> Response {
     response
 }
 
-fn is_not_modified(headers: &HeaderMap, found: &Document, changed: SystemTime) -> bool {
+fn is_not_modified(headers: &HeaderMap, hash: &str, changed: SystemTime) -> bool {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
     if let Some(tags) = text(header::IF_NONE_MATCH) {
-        let same = |tag: &str| tag == "*" || tag.trim_start_matches("W/").trim_matches('"') == found.hash;
+        let same = |tag: &str| tag == "*" || tag.trim_start_matches("W/").trim_matches('"') == hash;
         return tags.split(',').map(str::trim).any(same);
     }
 

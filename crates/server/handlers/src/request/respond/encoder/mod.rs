@@ -13,6 +13,8 @@ mod streamed_list;
 mod text;
 mod type_errors;
 
+pub(crate) use streamed_list::{Items, respond as streamed};
+
 use super::document;
 use super::negotiate::{As, Format, Negotiated};
 use crate::request::receive::memory_of;
@@ -24,13 +26,13 @@ use pintle_context::Query;
 use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_flowcontrol::memory::RequestMemory;
 use pintle_meta::{KubernetesVersion, List, Map, Object, Status, Str, Value};
-use pintle_resources::{Conversions, ResourceEndpoint, undecodable_status, work_size};
+use pintle_resources::{Reads, ResourceEndpoint, undecodable_status, work_size};
 use pintle_schema::resource::{Resource, Version, View};
 use pintle_schema::table::{self, IncludeObject};
 use pintle_schema::{form, partial, serve};
 use pintle_storage::Revision;
 use pintle_transport::{Response, response};
-use pintle_watchcache::{Entry, EventFormat, ListReader, WatchEvent};
+use pintle_watchcache::{Converter, Entry, EventFormat, ListReader, WatchEvent};
 use shared::{SharedForm, event_type};
 use std::sync::Arc;
 
@@ -44,7 +46,7 @@ pub(crate) struct ResponseEncoder {
     group_version: Str,
     /// Name of the object that the table of a list marks as the default.
     default_name: Option<Str>,
-    /// Pays for what a conversion webhook gets and returns. A write has none, because it can no longer be rejected.
+    /// Pays for the objects of a read. A write has none, because it can no longer be rejected.
     payer: Option<Arc<RequestMemory>>,
 }
 
@@ -105,15 +107,19 @@ impl ResponseEncoder {
 
     /// The encoder of the get, list or watch with this head.
     pub(crate) fn for_read(mut self, head: &Parts) -> ResponseEncoder {
-        if self.has_webhook() {
-            self.payer = memory_of(head);
-        }
+        self.payer = memory_of(head);
         self
     }
 
-    /// The conversion webhooks, at the cost of this request.
-    pub(crate) fn conversions(&self) -> Conversions {
-        self.server.apis.conversions.paid_by(self.payer.clone())
+    /// What converts stored objects for this encoder, at the cost of its request; `None` if the resource has no webhook.
+    /// `selectors` is what the selectors of the request read.
+    pub(crate) fn converter(&self, selectors: Reads) -> Option<Arc<dyn Converter>> {
+        if !self.has_webhook() {
+            return None;
+        }
+
+        let reads = if self.is_metadata_only() { selectors } else { Reads::Objects };
+        self.server.apis.conversions.paid_by(self.payer.clone()).converter(&self.endpoint, reads)
     }
 
     /// Response with a cached object.
@@ -159,30 +165,9 @@ impl ResponseEncoder {
         self.endpoint.resource.strategy.conversion_webhook().is_some()
     }
 
-    /// The entry, converted if a webhook has to do that.
-    ///
-    /// # Errors
-    /// 500 if the webhook fails.
-    pub(crate) async fn readable(&self, entry: Arc<Entry>) -> Result<Arc<Entry>, Status> {
-        if !self.has_webhook() {
-            return Ok(entry);
-        }
-        Ok(self.convert(vec![entry]).await?.remove(0))
-    }
-
     /// Whether the client gets nothing of an object but its metadata.
-    pub(crate) fn is_metadata_only(&self) -> bool {
+    fn is_metadata_only(&self) -> bool {
         matches!(self.negotiated.shape, As::Partial(_) | As::PartialList(_))
-    }
-
-    /// One converted entry for each stored one. The futures are boxed, because this one is a part of every read.
-    async fn convert(&self, stored: Vec<Arc<Entry>>) -> Result<Vec<Arc<Entry>>, Status> {
-        let endpoint = &self.endpoint;
-        let conversions = self.conversions();
-        if self.is_metadata_only() {
-            return Box::pin(conversions.metadata(&endpoint.resource, endpoint.version(), stored)).await;
-        }
-        Box::pin(conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
     }
 
     /// Response with an object.
@@ -206,11 +191,13 @@ impl ResponseEncoder {
     /// Response with a list.
     ///
     /// # Errors
-    /// If one of the first objects can't be read, 500 if a webhook fails to convert any of them, and 406 for
-    /// a representation that only objects have.
+    /// If one of the first objects can't be read, and 406 for a representation that only objects have.
     pub(crate) async fn list(self, listed: ListPage) -> Result<Response, Status> {
-        let objects =
-            Objects::Read { reader: Box::new(listed.objects), selection_decodes: listed.selection_decodes };
+        let objects = Objects::Read {
+            reader: Box::new(listed.objects),
+            selection_decodes: listed.selection_decodes,
+            payer: self.payer.clone(),
+        };
         self.list_of(objects, listed.meta.to_value()).await
     }
 
@@ -224,7 +211,6 @@ impl ResponseEncoder {
 
     async fn list_of(mut self, objects: Objects, meta: Value) -> Result<Response, Status> {
         let empty = self.empty_list(meta)?;
-        let objects = self.converted(objects).await?;
         let objects = self.in_order(objects).await?;
         self.default_name = self.find_default(&objects).await?;
 

@@ -1,30 +1,23 @@
 //! Sources of the items of a list, and their order.
 
 use super::ResponseEncoder;
+use crate::request::receive::reserve_for_item;
 use crate::request::respond::As;
 use pintle_flowcontrol::cpu::{WorkPermit, check_slice};
-use pintle_flowcontrol::memory::Part;
+use pintle_flowcontrol::memory::RequestMemory;
 use pintle_meta::{Object as _, Status, Str, Value};
-use pintle_resources::{cache_status, no_memory_status};
+use pintle_resources::cache_status;
 use pintle_watchcache::{Entry, ListReader};
 use std::sync::Arc;
 use std::vec;
 use tokio::task::coop::consume_budget;
 
-/// Number of objects that a webhook gets at once.
-const BATCH_OBJECTS: usize = 500;
-/// Bytes of the objects that a webhook gets at once. The last object may exceed this.
-const BATCH_BYTES: usize = 1024 * 1024;
-
-/// Factor up to which a conversion may enlarge objects without a reservation.
-const USUAL_GROWTH: usize = 2;
-
 /// Iterator over the objects of a list. A clone continues at the same position.
 #[derive(Clone, Debug)]
 pub(super) enum Objects {
     /// Stored objects, in the order of their keys.
-    Read { reader: Box<ListReader>, selection_decodes: bool },
-    /// Stored objects that were converted or sorted.
+    Read { reader: Box<ListReader>, selection_decodes: bool, payer: Option<Arc<RequestMemory>> },
+    /// Stored objects that were sorted.
     Collected(vec::IntoIter<Arc<Entry>>),
     /// Objects that are not stored.
     Made(vec::IntoIter<Value>),
@@ -41,16 +34,20 @@ impl Objects {
     /// The next object; `None` at the end.
     ///
     /// # Errors
-    /// If it can't be read.
+    /// If it can't be read, or the wait for the memory to send it is over.
     pub(super) async fn next(&mut self) -> Result<Option<Object>, Status> {
         check_slice();
         let next = match self {
             // The reader yields by itself.
-            Objects::Read { reader, selection_decodes } => {
+            Objects::Read { reader, selection_decodes, payer } => {
                 if *selection_decodes {
                     WorkPermit::acquire().await;
                 }
-                return Ok(reader.next().await.map_err(cache_status)?.map(Object::Stored));
+                let Some(entry) = reader.next().await.map_err(cache_status)? else { return Ok(None) };
+                if let Some(payer) = payer {
+                    reserve_for_item(payer, entry.size()).await?;
+                }
+                return Ok(Some(Object::Stored(entry)));
             }
             Objects::Collected(entries) => entries.next().map(Object::Stored),
             Objects::Made(values) => values.next().map(Object::Made),
@@ -60,58 +57,7 @@ impl Objects {
     }
 }
 
-/// The next objects that a webhook gets at once; none at the end.
-async fn next_batch(reader: &mut ListReader) -> Result<Vec<Arc<Entry>>, Status> {
-    let mut batch = Vec::new();
-    let mut size = 0;
-    while batch.len() < BATCH_OBJECTS && size < BATCH_BYTES {
-        let Some(entry) = reader.next().await.map_err(cache_status)? else { break };
-        size += entry.size();
-        batch.push(entry);
-    }
-    Ok(batch)
-}
-
-fn size_of_all(entries: &[Arc<Entry>]) -> usize {
-    entries.iter().map(|entry| entry.size()).sum()
-}
-
 impl ResponseEncoder {
-    /// The objects, converted if a webhook has to do that. It converts all of them before the response
-    /// begins, so that its failure becomes the status.
-    pub(super) async fn converted(&self, objects: Objects) -> Result<Objects, Status> {
-        let mut reader = match objects {
-            Objects::Read { reader, .. } if self.has_webhook() => reader,
-            other => return Ok(other),
-        };
-
-        let mut converted = Vec::new();
-        let mut growth = 0;
-        loop {
-            let batch = next_batch(&mut reader).await?;
-            if batch.is_empty() {
-                return Ok(Objects::Collected(converted.into_iter()));
-            }
-
-            let stored_size = size_of_all(&batch);
-            let batch = self.convert(batch).await?;
-            growth += size_of_all(&batch).saturating_sub(USUAL_GROWTH * stored_size);
-            self.reserve_for_growth(growth)?;
-            converted.extend(batch);
-        }
-    }
-
-    /// Converted objects are shared, and stay in memory like the stored ones. But defaults or the webhook can make them any
-    /// number of times as large.
-    fn reserve_for_growth(&self, bytes: usize) -> Result<(), Status> {
-        let Some(payer) = &self.payer else { return Ok(()) };
-        if bytes > self.server.flows.memory.capacity() / 2 {
-            let text = "the converted objects don't fit in memory; list fewer at a time with `limit`, or raise the server's memory limit";
-            return Err(Status::too_many_requests(text, 1));
-        }
-        payer.try_reserve(Part::Body, bytes).map_err(no_memory_status)
-    }
-
     /// Sorts the objects for the response. Only tables of some kinds are not in the order of keys.
     pub(super) async fn in_order(&self, objects: Objects) -> Result<Objects, Status> {
         if !self.is_table() {

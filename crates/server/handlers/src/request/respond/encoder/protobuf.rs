@@ -145,7 +145,8 @@ impl ProtobufItems {
 
 impl Items for ProtobufItems {
     async fn add_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Status> {
-        // All objects are read at one revision, so an item that is encoded twice has the same length.
+        // All objects are read at one revision, so an item that is encoded twice has the same length. Only a
+        // conversion webhook that is asked again can change it.
         let length_changed = || Status::internal("length of list items changed during encoding");
         let Some(item) = self.next().await? else {
             if self.length != 0 {

@@ -1,5 +1,5 @@
 //! Streaming of long lists: items are encoded while the response is sent, so that no list is in memory as a
-//! whole, whatever its format.
+//! whole, whatever its format. OpenAPI documents are sent in the same way.
 
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -21,7 +21,7 @@ const PIECE: usize = 64 * 1024;
 const FRAME: usize = 16 * 1024 - 9;
 
 /// Encoder of the items of a list.
-pub(super) trait Items: Send + 'static {
+pub(crate) trait Items: Send + 'static {
     /// Appends the next item, or the end of the list. Returns whether there is more to append.
     ///
     /// # Errors
@@ -33,7 +33,7 @@ pub(super) trait Items: Send + 'static {
 ///
 /// # Errors
 /// If one of the first objects can't be read. A later error aborts the response.
-pub(super) async fn respond<I: Items>(
+pub(crate) async fn respond<I: Items>(
     content_type: &'static str,
     head: Vec<u8>,
     mut items: I,
