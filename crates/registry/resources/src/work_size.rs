@@ -36,7 +36,7 @@ pub fn of_defaults(resource: &Resource, stored: &[u8]) -> usize {
 }
 
 /// Memory for the work on the schema of a CRD, in bytes.
-pub(crate) fn of_schema(schema: &OpenSchema) -> usize {
+pub fn of_schema(schema: &OpenSchema) -> usize {
     COPIES * schema.length() + VALUE_BYTES * (schema.length() / SMALL_OBJECT_BYTES_PER_VALUE)
 }
 

@@ -8,7 +8,7 @@ mod open;
 
 pub(crate) use marks::{Checks, is_known_sorted, note_sorted};
 pub(crate) use message::{Content, Entry, MessageLayout, Tag, Unset};
-pub use open::{CompiledSchema, OpenSchema, SchemaCache};
+pub use open::{CompiledSchema, OpenSchema, ReserveForSchema, SchemaCache};
 
 use crate::names::Names;
 use crate::protobuf::stored::Plan;

@@ -9,6 +9,7 @@ use crate::validation_rules::ValidationRules;
 use pintle_cache::{Cache, Caches};
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Str, Value};
+use std::any::Any;
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,7 +32,13 @@ pub struct OpenSchema {
 
 /// The compiled schemas of a server. Clones share them. The default keeps each as long as its [`OpenSchema`].
 #[derive(Clone, Debug)]
-pub struct SchemaCache(Cache<u64, Arc<CompiledSchema>>);
+pub struct SchemaCache {
+    compiled: Cache<u64, Arc<CompiledSchema>>,
+    reserve: ReserveForSchema,
+}
+
+/// Reserves the memory that the compilation of a schema takes, until the result is dropped. It may block.
+pub type ReserveForSchema = fn(&OpenSchema) -> Box<dyn Any>;
 
 /// What is compiled of an [`OpenSchema`]. It takes several times the memory of its CRD, so hold it only while you use it.
 #[derive(Debug)]
@@ -45,14 +52,14 @@ pub struct CompiledSchema {
 
 impl SchemaCache {
     /// A cache that is one of `caches`.
-    pub fn new(caches: &Caches) -> SchemaCache {
-        SchemaCache(Cache::new(caches, "crd_schemas", usize::MAX))
+    pub fn new(caches: &Caches, reserve: ReserveForSchema) -> SchemaCache {
+        SchemaCache { compiled: Cache::new(caches, "crd_schemas", usize::MAX), reserve }
     }
 }
 
 impl Default for SchemaCache {
     fn default() -> SchemaCache {
-        SchemaCache::new(&Caches::default())
+        SchemaCache::new(&Caches::default(), |_| Box::new(()))
     }
 }
 
@@ -108,7 +115,13 @@ impl OpenSchema {
 
     /// The compiled schema. If the cache does not have it, this compiles it, or waits for the thread that does.
     pub fn compiled(&self) -> Arc<CompiledSchema> {
-        self.cache.0.get_or_compute_blocking(self.id, || {
+        if let Some(compiled) = self.cache.compiled.get(&self.id) {
+            return compiled;
+        }
+
+        // Before the key is claimed: a thread that waits for this compilation may have the memory that it needs.
+        let _memory = (self.cache.reserve)(self);
+        self.cache.compiled.get_or_compute_blocking(self.id, || {
             let compiled = self.compile();
             let size =
                 size_of::<CompiledSchema>() + compiled.structural().map_or(0, |root| root.compiled_size());
@@ -144,8 +157,8 @@ impl OpenSchema {
 
 impl Drop for OpenSchema {
     fn drop(&mut self) {
-        if self.cache.0.get(&self.id).is_some() {
-            self.cache.0.retain(|id| *id != self.id);
+        if self.cache.compiled.get(&self.id).is_some() {
+            self.cache.compiled.retain(|id| *id != self.id);
         }
     }
 }
@@ -326,7 +339,7 @@ mod tests {
     #[test]
     fn schema_is_compiled_again_after_its_eviction_and_leaves_with_its_crd() {
         let caches = Caches::default();
-        let cache = SchemaCache::new(&caches);
+        let cache = SchemaCache::new(&caches, |_| Box::new(()));
         let [first, second] = [(), ()].map(|()| {
             let read = || parse(br#"{"type":"object"}"#).unwrap();
             OpenSchema::new(&read(), read, false, Arc::new(Struct::new("", "", "", false)), &cache)

@@ -18,7 +18,7 @@ use pintle_auth::{Authentication, Authorization, LastModes, Rbac};
 use pintle_config::{ConcurrencyConfig, Config};
 use pintle_flowcontrol::Flow;
 use pintle_flowcontrol::accounts::Accounts;
-use pintle_flowcontrol::cpu::{CpuScheduler, RequestThreads};
+use pintle_flowcontrol::cpu::{CpuScheduler, RequestThreads, WorkPermit};
 use pintle_flowcontrol::heartbeats::HeartbeatRounds;
 use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_flowcontrol::priority::{FlowControl, Mode};
@@ -27,7 +27,7 @@ use pintle_meta::value::STACK_SIZE;
 use pintle_meta::{GroupResource, Status, Value};
 use pintle_resources::{
     Aggregation, ClusterServices, Conversions, Crds, OpenApiGenerator, Peers, Placements, ResourceEndpoint,
-    ServedResources,
+    ServedResources, work_size,
 };
 use pintle_schema::types::SchemaCache;
 use pintle_sources::Sources;
@@ -136,7 +136,9 @@ impl Apis {
             crds: Crds::new(cache),
             placements: Placements::new(cache),
             conversions: Conversions::new(services, cache.caches()),
-            schemas: SchemaCache::new(cache.caches()),
+            schemas: SchemaCache::new(cache.caches(), |schema| {
+                Box::new(WorkPermit::within_work(work_size::of_schema(schema)))
+            }),
             openapi: OpenApiGenerator::new(cache.caches(), config.build.commit),
             aggregation,
             peers: Peers::new(config, &built_in),

@@ -68,7 +68,12 @@ impl WorkPermit {
     /// thread waits for other permits.
     pub fn reserve(&mut self, bytes: usize) {
         self.memory = None;
-        self.memory = BUDGET.with(|budget| budget.get()?.reserve_for_work(bytes));
+        *self = WorkPermit::within_work(bytes);
+    }
+
+    /// A second permit with `bytes` of its own, for a step inside of work that has one. So it never moves a request.
+    pub fn within_work(bytes: usize) -> WorkPermit {
+        WorkPermit { memory: BUDGET.with(|budget| budget.get()?.reserve_for_work(bytes)) }
     }
 }
 
