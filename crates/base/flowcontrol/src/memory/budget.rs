@@ -155,6 +155,15 @@ impl MemoryBudget {
         }
     }
 
+    /// Bytes of the waiting requests of other flows that `flow` need not leave room for: they count against the margin.
+    /// Otherwise the queue of a heavy flow would fill the part of the budget that this flow has to leave to others.
+    fn waiting_beside(&self, flow: &Flow) -> usize {
+        match self.held_by_waiters.load(Relaxed) {
+            0 => 0,
+            all => all.saturating_sub(flow.memory.queue.held_bytes()).min(self.margin()),
+        }
+    }
+
     /// Finds room for a charge of `bytes`.
     pub(super) fn room_for(&self, bytes: usize, others: OtherCharges) -> Result<Room, NoMemory> {
         self.note_demand();
@@ -258,7 +267,7 @@ impl Charge {
         let own_bytes = if Arc::ptr_eq(&self.flow, flow) { self.bytes } else { 0 };
         let others = OtherCharges {
             of_flow: flow.memory.held().saturating_sub(own_bytes),
-            in_all: budget.used().saturating_sub(self.bytes),
+            in_all: budget.used().saturating_sub(self.bytes + budget.waiting_beside(flow)),
             in_margin: budget.used_of_margin.load(Relaxed).saturating_sub(self.in_margin),
         };
         let room = budget.room_for(bytes, others)?;

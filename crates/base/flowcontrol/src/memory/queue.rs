@@ -35,6 +35,10 @@ struct Waiters {
 }
 
 impl Queue {
+    pub(super) fn held_bytes(&self) -> usize {
+        self.0.lock().held_bytes
+    }
+
     pub(super) fn has_waiter_before(&self, rank: Rank) -> bool {
         self.0.lock().by_rank.first_key_value().is_some_and(|(first, _)| *first < rank)
     }
@@ -62,7 +66,9 @@ impl<'a> Waiter<'a> {
     ) -> Result<Waiter<'a>, NoMemory> {
         let capacity = budget.capacity();
         let mut waiters = flow.memory.queue.0.lock();
-        if waiters.held_bytes + held_bytes > capacity / WAITING_SHARE_OF_FLOW {
+        // Far beyond the budget, the monitor would close connections, which is worse for a client than 429.
+        let adds_to_excess = !waiters.by_rank.is_empty() && budget.is_exceeded_with(0);
+        if adds_to_excess || waiters.held_bytes + held_bytes > capacity / WAITING_SHARE_OF_FLOW {
             return Err(NoMemory);
         }
 

@@ -113,6 +113,22 @@ async fn requests_that_wait_hold_a_bounded_part_of_the_budget() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn queue_of_a_heavy_flow_leaves_room_for_other_flows() {
+    let fixture = Fixture::new();
+    fixture.budget.resize(100 * MIB, 16 * MIB);
+    let _running = [fixture.request(44).await, fixture.request(44).await];
+    let late = fixture.request(0).await.0;
+    // As for the window of a body, which is charged when a request arrives.
+    late.set(Part::Body, 12 * MIB);
+    let mut waits = pin!(late.reserve(Part::Objects, 20 * MIB));
+    assert_eq!(waits.as_mut().now_or_never(), None);
+
+    let other = fixture.connection.memory().begin_request(0, 0).unwrap();
+    let light = Arc::new(Flow::new("schema", "level", "light", false, 1));
+    assert_eq!(other.admit(&light, Part::Body, 10 * MIB), Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn values_that_fit_no_budget_do_not_wait() {
     let fixture = Fixture::new();
     let (request, _) = fixture.request(0).await;
