@@ -23,6 +23,7 @@ use futures_util::future::{join_all, try_join_all};
 use pintle_benches::usage;
 use rand::distr::{Alphanumeric, SampleString};
 use std::cell::Cell;
+use std::ops::Range;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -35,8 +36,12 @@ const FLOOD_OBJECT_BYTES: usize = 16 << 10;
 /// A controller manager and a scheduler renew every 2 s, and an API server every 10 s.
 const RENEWALS_PER_DAY: usize = 2 * 43_200 + 8640;
 const RENEWING_CLIENTS: usize = 16;
-/// Time until the watch history has expired, and the allocator has returned its memory.
-const EXPIRY_TIME: Duration = Duration::from_secs(330);
+/// Later renewals supersede those in the watch history after this time.
+const SUPERSEDING_TIME: Duration = Duration::from_secs(300);
+/// Renewals of each client after that time.
+const SUPERSEDING_RENEWALS: usize = 10;
+/// Time in which the allocator returns free memory.
+const RELEASE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Example:\n  pintle-load tenants kube-apiserver,etcd pintle")]
@@ -207,22 +212,27 @@ impl TenantsArgs {
 /// Renews Leases in the second tenant, whose API server is `pid`, and then watches that server idle for `phase`.
 async fn after_a_day(pool: &Pool, pid: u32, phase: Duration) -> Result<[Figure; 3], Failure> {
     let progress = bar(RENEWALS_PER_DAY as u64, "renewals");
-    let renew = async |client: usize| {
+    let renew = async |client: usize, seconds: Range<usize>| {
         let name = format!("holder-{client}");
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/load/leases/{name}");
         let mut lease = manifests::named("Lease", &name);
         set(&mut lease, &["apiVersion"], "coordination.k8s.io/v1");
-        for second in 0..RENEWALS_PER_DAY / RENEWING_CLIENTS {
+        for second in seconds {
             pool.client(1).discard(&apply(&path, &manifests::renewed(lease.clone(), second))).await?;
             progress.inc(1);
         }
         Ok::<_, Failure>(())
     };
-    try_join_all((0..RENEWING_CLIENTS).map(&renew)).await?;
+    let count = RENEWALS_PER_DAY / RENEWING_CLIENTS;
+    try_join_all((0..RENEWING_CLIENTS).map(|client| renew(client, 0..count))).await?;
     progress.finish_and_clear();
 
-    eprintln!("waiting {EXPIRY_TIME:?} for the watch history to expire");
-    sleep(EXPIRY_TIME).await;
+    eprintln!("waiting {SUPERSEDING_TIME:?} until further renewals supersede the watch history");
+    sleep(SUPERSEDING_TIME).await;
+    let later = count..count + SUPERSEDING_RENEWALS;
+    try_join_all((0..RENEWING_CLIENTS).map(|client| renew(client, later.clone()))).await?;
+    sleep(RELEASE_TIME).await;
+
     let sleeps_before = usage::sleeps(pid)?;
     let cpu_before = usage::cpu(pid)?;
     sleep(phase).await;

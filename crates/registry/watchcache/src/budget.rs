@@ -2,7 +2,7 @@
 //! resource keeps all of its own. When it is exceeded, the resource that uses the most is trimmed first, so that a busy
 //! resource does not take the history of a quiet one.
 //!
-//! Ring buffers have two budgets: a fixed one for changes that have not expired, and a larger one for recent changes.
+//! Ring buffers have two budgets: a fixed one for changes of any age, and a larger one for recent changes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -54,7 +54,7 @@ impl Budget {
     }
 
     /// Lets the ring buffers grow to `limit` with changes that are younger than `recent`, and drops the older ones that
-    /// exceed a resource's share of the fixed budget, or have expired.
+    /// exceed a resource's share of the fixed budget, or are superseded.
     pub(crate) async fn fit_rings(&self, limit: usize, recent: Duration) {
         self.ring_limit.store(limit.max(self.ring_bytes), Ordering::Relaxed);
 
@@ -70,7 +70,7 @@ impl Budget {
                 }
                 tokio::task::yield_now().await;
             }
-            while resource.expire_ring(STEP_BYTES_MAX) {
+            while resource.drop_superseded(STEP_BYTES_MAX) {
                 tokio::task::yield_now().await;
             }
         }

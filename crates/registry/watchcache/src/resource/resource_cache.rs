@@ -185,9 +185,9 @@ impl ResourceCache {
         })
     }
 
-    /// Drops up to about `bytes_max` of expired changes. Returns whether there were any.
-    pub(crate) fn expire_ring(&self, bytes_max: usize) -> bool {
-        let bytes = self.read(|state| state.ring.expired_bytes(bytes_max));
+    /// Drops up to about `bytes_max` of superseded changes. Returns whether there were any.
+    pub(crate) fn drop_superseded(&self, bytes_max: usize) -> bool {
+        let bytes = self.read(|state| state.ring.superseded_bytes(bytes_max));
         bytes > 0 && self.shrink_ring(bytes, Duration::ZERO)
     }
 

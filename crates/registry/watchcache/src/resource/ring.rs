@@ -25,12 +25,12 @@ const ENCODED_AGE_MAX: Duration = Duration::from_secs(2);
 /// Estimated size of an encoded event without its bytes.
 const ENCODED_OVERHEAD: usize = 160;
 
-/// Age at which a change expires. With default settings, storage may have compacted it by then.
-const CHANGE_AGE_MAX: Duration = Duration::from_secs(300);
-/// Number of the newest changes that never expire. kube-apiserver keeps as many, however old they are.
+/// A change is superseded when its resource has had this number of changes, the fewest that kube-apiserver keeps...
 ///
 /// Upstream: cacher.defaultLowerBoundCapacity
-const LASTING_CHANGES: usize = 100;
+const SUPERSEDING_CHANGES: usize = 100;
+/// ...at least this long after it. Otherwise the renewals of Leases would fill the whole budget of an idle server.
+const SUPERSEDED_AFTER: Duration = Duration::from_secs(300);
 
 /// Sequence number of a change. Never reused within a resource.
 pub(crate) type Seq = u64;
@@ -155,12 +155,14 @@ impl Ring {
         spare_capacity::release(&mut self.encoded_order);
     }
 
-    /// The size of the oldest changes that have expired. It stops counting at `bytes_max`.
-    pub(super) fn expired_bytes(&self, bytes_max: usize) -> usize {
-        let now = Instant::now();
+    /// The size of the oldest changes that are superseded. It stops counting at `bytes_max`. Time alone supersedes
+    /// nothing, so a quiet resource keeps its history.
+    pub(super) fn superseded_bytes(&self, bytes_max: usize) -> usize {
+        let Some(superseding) = self.slots.iter().nth_back(SUPERSEDING_CHANGES - 1) else { return 0 };
+
         let mut bytes = 0;
-        for Slot { change, .. } in self.slots.iter().take(self.slots.len().saturating_sub(LASTING_CHANGES)) {
-            if bytes >= bytes_max || change.received + CHANGE_AGE_MAX > now {
+        for Slot { change, .. } in &self.slots {
+            if bytes >= bytes_max || change.received + SUPERSEDED_AFTER > superseding.change.received {
                 break;
             }
             bytes += change.size(self.cached);

@@ -5,6 +5,7 @@
 
 mod consistent_reads;
 mod fixture;
+mod history;
 mod informer;
 mod label_index;
 mod loading;

@@ -323,20 +323,3 @@ async fn values_of_dropped_changes_are_counted_and_bounded_for_all_resources() {
     let [_, (_, history), _] = fixture.cache.sizes();
     assert!((15 << 20..17 << 20).contains(&history.bytes), "{}", history.bytes);
 }
-
-#[tokio::test(start_paused = true)]
-async fn changes_expire_after_five_minutes_except_for_the_last_hundred() {
-    let fixture = Fixture::with_config(config()).await;
-    let quiet_start = fixture.put("/registry/configmaps/ns/c", "{}").await;
-    fixture.put("/registry/configmaps/ns/c", "{}").await;
-    churn(&fixture, 1000).await;
-
-    for (seconds, changes) in [(290, 1002), (11, 102), (600, 102)] {
-        tokio::time::sleep(std::time::Duration::from_secs(seconds)).await;
-        fixture.cache.fit_history(0).await;
-        assert_eq!(fixture.cache.stats().changes, changes);
-    }
-    let configmaps = fixture.cache.resource("configmaps");
-    let mut quiet = configmaps.watch(WatchRequest::new(Start::After(quiet_start))).await.unwrap();
-    assert_eq!(next_event(&mut quiet).await.0, EventKind::Modified);
-}
