@@ -110,7 +110,7 @@ impl Apiserver {
 
     /// Opens a connection without a client certificate.
     pub async fn connect(&self, protocol: Protocol) -> Connection {
-        Connection::to(self.address, &self.certificate(), protocol).await.unwrap()
+        Connection::to(self.address, &self.certificate(), protocol).await.unwrap().comparing_lists()
     }
 
     /// Opens a TLS connection that offers this ALPN protocol; the caller speaks the protocol.

@@ -62,10 +62,14 @@ impl<S> Cluster<S> {
         self.client.send(request("PATCH", path, &headers, object.to_string())).await.unwrap()
     }
 
-    /// Sends a request that has to succeed, and returns the document of the response.
+    /// Sends a request that has to succeed, and returns the document of the response. A list is also read as a
+    /// [streaming list](Connection::list); use [`send`](Self::send) where that would spoil a count.
     pub async fn ok(&mut self, method: &str, path: &str, body: &(impl Display + ?Sized)) -> Value {
         let reply = self.send(method, path, body).await;
         assert!(reply.status < 300, "{method} {path}: {} {}", reply.status, reply.text());
+        if method == "GET" {
+            self.client.compare_with_streaming_list(path, &[("authorization", TOKEN)], &reply).await;
+        }
         reply.json()
     }
 

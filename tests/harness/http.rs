@@ -56,6 +56,7 @@ pub struct Connection {
     /// `None` if it can't be opened again.
     target: Option<Target>,
     last_request: Instant,
+    pub(crate) compares_lists: bool,
 }
 
 /// What [`Connection::to`] was called with.
@@ -86,7 +87,7 @@ pub struct Reply {
 impl Server {
     /// Opens a connection.
     pub async fn connect(&self, who: Identity, protocol: Protocol) -> Connection {
-        Connection::over(self.tls(who, &[protocol.name()]).await, protocol).await.unwrap()
+        Connection::over(self.tls(who, &[protocol.name()]).await, protocol).await.unwrap().comparing_lists()
     }
 
     /// The server, and an HTTP/2 connection of its administrator.
@@ -157,7 +158,13 @@ impl Connection {
             }
         };
 
-        Ok(Connection { sender, _driver: driver, target: None, last_request: Instant::now() })
+        Ok(Connection {
+            sender,
+            _driver: driver,
+            target: None,
+            last_request: Instant::now(),
+            compares_lists: false,
+        })
     }
 
     /// Sends a request and reads the complete response.
@@ -200,8 +207,15 @@ impl Connection {
             && let Some(target) = &self.target
             && let Ok(reopened) = Connection::to(target.address, &target.trusted, target.protocol).await
         {
-            *self = reopened;
+            *self = Connection { compares_lists: self.compares_lists, ..reopened };
         }
+    }
+
+    /// Lets [`list`](Self::list) compare lists with streaming lists. Only the servers under test get that: whether
+    /// kube-apiserver offers streaming lists depends on its storage.
+    pub(crate) fn comparing_lists(self) -> Connection {
+        // A client of HTTP/1.1 can only end a watch by closing its connection.
+        Connection { compares_lists: matches!(self.sender, Sender::H2(_)), ..self }
     }
 
     /// Sends a GET with these headers.

@@ -45,6 +45,7 @@ mod routes;
 mod scrape;
 mod server;
 mod shape;
+mod streaming_list;
 mod tls;
 mod turn;
 mod webhook;

@@ -50,5 +50,7 @@ pub(crate) async fn dial(
     config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
 
     let tcp = TcpStream::connect(address).await?;
+    // Otherwise a body, or the request after a cancelled watch, waits 40 ms for an acknowledgement.
+    tcp.set_nodelay(true)?;
     TlsConnector::from(Arc::new(config)).connect(ServerName::from(address.ip()), tcp).await
 }

@@ -14,7 +14,7 @@ const PARTIAL: &str = ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 const TABLE: &str = ";as=Table;g=meta.k8s.io;v=v1";
 
 async fn get(connection: &mut Connection, path: &str, accept: &str) -> Vec<u8> {
-    let reply = connection.get(path, &[("accept", accept)]).await;
+    let reply = connection.list(path, &[("accept", accept)]).await;
     assert_eq!(reply.status, 200, "{accept}: {}", String::from_utf8_lossy(&reply.body));
     reply.body.to_vec()
 }
@@ -120,7 +120,7 @@ async fn empty_list_has_null_items_where_go_encodes_nil() {
     ] {
         let path = format!("{path}?labelSelector=none");
         let accept = format!("application/json{shape}");
-        let reply = connection.get(&path, &[("accept", accept.as_str())]).await;
+        let reply = connection.list(&path, &[("accept", accept.as_str())]).await;
         let empty = list(&reply);
         assert_eq!(empty[member] == Value::Null, is_null, "{path} {shape}: {}", reply.text());
         assert!(empty[member].as_list().is_none_or(|items| items.is_empty()));

@@ -19,5 +19,5 @@ pub(crate) fn list(reply: &Reply) -> Value {
 }
 
 pub(crate) async fn get(connection: &mut Connection, path: &str) -> Value {
-    list(&connection.get(path, &[]).await)
+    list(&connection.list(path, &[]).await)
 }
