@@ -6,6 +6,7 @@ mod deletion;
 mod documents;
 mod life;
 mod scale;
+mod selectable_fields;
 mod servers;
 mod start;
 

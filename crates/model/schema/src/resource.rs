@@ -221,8 +221,18 @@ pub struct Storage {
     pub schema: Arc<Struct>,
     /// Always stored as JSON, which keeps empty lists and maps: custom resources, CRDs and APIServices.
     pub keeps_empty: bool,
-    /// Text fields with an index for field selectors: `spec.nodeName`.
-    pub indexed: Vec<Str>,
+    /// Fields with an index for field selectors.
+    pub indexed: Vec<IndexedPath>,
+}
+
+/// Selectable field whose stored values are indexed.
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexedPath {
+    /// Path in stored objects: `spec.nodeName`.
+    pub path: Str,
+    /// What may be served in place of the stored value: the defaults of a missing field, and null if the field may be
+    /// pruned. An empty map stands for any map or list.
+    pub substitutes: Vec<Value>,
 }
 
 /// Column of a table.

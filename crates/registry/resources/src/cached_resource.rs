@@ -50,7 +50,12 @@ pub fn decode_built_in(resource: &Resource, entry: &Entry) -> Result<Value, Stat
 /// Reader of a field such as `spec.nodeName` in stored objects, which does not decode them.
 pub fn indexed_field(storage: &Storage, name: &str) -> IndexedField {
     let json: Vec<Str> = name.split('.').map(Str::from).collect();
-    let protobuf = numbers(&storage.schema, &json).unwrap_or_default();
+    // Custom objects are stored as JSON only.
+    let protobuf = if storage.schema.is_open() {
+        Vec::new()
+    } else {
+        numbers(&storage.schema, &json).unwrap_or_default()
+    };
     IndexedField { name: name.into(), json, protobuf }
 }
 

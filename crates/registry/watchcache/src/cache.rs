@@ -261,7 +261,7 @@ impl WatchCache {
         let resource = match resources.get(&location.key) {
             Some(resource) if resource.retention.is_unlimited() => {
                 if let Some(fields) = fields {
-                    resource.set_fields(fields);
+                    resource.set_fields(fields.into());
                 }
                 Arc::clone(resource)
             }

@@ -3,6 +3,7 @@
 //! Only names, versions and columns are read at once. Schemas are read at first use.
 
 mod conditions;
+mod indexed_paths;
 mod openapi;
 mod response_hash;
 mod subresources;
@@ -80,7 +81,7 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource, cache: &Schema
         kind: storage_version.kind.clone(),
         schema: Arc::clone(&storage_version.schema),
         keeps_empty: true,
-        indexed: Vec::new(),
+        indexed: indexed_paths::of(crd),
     };
 
     let scales = declared.iter().filter_map(|version| {

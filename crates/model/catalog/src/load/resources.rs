@@ -24,8 +24,8 @@ use crate::openapi::{Descriptions, descriptions};
 use crate::{strategy, validation};
 use pintle_meta::{GroupVersionKind, KubernetesVersion, Str};
 use pintle_schema::resource::{
-    Access, Cell, Column, Generation, Lifecycle, NameRule, Names, Propagation, ScalePaths, Scope,
-    SelectableField, Storage, StrategyFlags, Subresource, Verb, Verbs, Version, View,
+    Access, Cell, Column, Generation, IndexedPath, Lifecycle, NameRule, Names, Propagation, ScalePaths,
+    Scope, SelectableField, Storage, StrategyFlags, Subresource, Verb, Verbs, Version, View,
 };
 use pintle_schema::{Resource, Struct, Type};
 use std::collections::HashMap;
@@ -154,7 +154,8 @@ fn storage(text: &str, definitions: &Definitions) -> Storage {
     let mut word = || words.next().expect("a prefix and a kind");
     let prefix = word();
     let kind = kind(word());
-    let indexed = words.next().map(names).unwrap_or_default();
+    let paths = words.next().map(names).unwrap_or_default();
+    let indexed = paths.into_iter().map(|path| IndexedPath { path, substitutes: Vec::new() }).collect();
 
     let schema = schema_of(&kind, definitions);
     let keeps_empty = is_json_stored(&kind);

@@ -66,7 +66,7 @@ impl Extracted {
 }
 
 /// A selectable field that many watchers select by, such as `spec.nodeName` of pods. The index wakes only the watchers
-/// that select the object's value.
+/// that select the object's value. It has the values as they are stored, so without defaults.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexedField {
     /// Name in field selectors: `spec.nodeName`.
@@ -84,6 +84,19 @@ impl IndexedField {
     /// # Errors
     /// [`Unreadable`] if the object is damaged on the way to the field, or can't be decrypted.
     pub fn value(&self, entry: &Entry) -> Result<Str, Unreadable> {
+        self.look_up(entry, &mut json::Lookups::default())
+    }
+
+    /// The [value](Self::value) of each field, or `None` for each if there is no object. Fields in JSON share one scan.
+    pub(crate) fn values<'a>(
+        fields: &'a [IndexedField],
+        entry: Option<&'a Entry>,
+    ) -> impl Iterator<Item = Option<Result<Str, Unreadable>>> {
+        let mut lookups = json::Lookups::default();
+        fields.iter().map(move |field| Some(field.look_up(entry?, &mut lookups)))
+    }
+
+    fn look_up<'a>(&self, entry: &'a Entry, lookups: &mut json::Lookups<'a>) -> Result<Str, Unreadable> {
         entry.prefetch_fields();
         let bytes = entry.value().map_err(|_| Unreadable)?;
         if !bytes.starts_with(protobuf::MAGIC) {
@@ -91,7 +104,7 @@ impl IndexedField {
             if entry.is_opaque() && !json::is_valid_object(bytes) {
                 return Err(Unreadable);
             }
-            return Ok(selectable_text(&json::value_at(bytes, &self.json)?));
+            return Ok(selectable_text(&lookups.value_at(bytes, &self.json)?));
         }
 
         if self.protobuf.is_empty() {

@@ -19,28 +19,54 @@ pub(super) struct Scanner<'a> {
 
 /// Raw value of the member at `path`, for members that are known to occur only once. The rest of the object is not read.
 pub(super) fn find<'a>(bytes: &'a [u8], path: &[&str]) -> Option<&'a [u8]> {
-    path.iter().try_fold(bytes, |object, name| values_named(object, name).next())
+    path.iter().try_fold(bytes, |object, name| Some(members_of(object).find(|(key, _)| key_is(key, name))?.1))
 }
 
-/// Value of the member at `path`. It is null if the member is missing.
-pub(super) fn value_at(bytes: &[u8], path: &[impl AsRef<str>]) -> Result<Value, Unreadable> {
-    let mut raw = bytes;
-    for name in path {
-        let mut values = values_named(raw, name.as_ref());
-        let Some(first) = values.next() else { return Ok(Value::Null) };
-        if values.next().is_some() {
-            return Err(Unreadable);
+/// Finds several values in one text. Each object on their paths is scanned once.
+#[derive(Default)]
+pub(super) struct Lookups<'a> {
+    scanned: Vec<ScannedObject<'a>>,
+}
+
+struct ScannedObject<'a> {
+    text: &'a [u8],
+    /// Keys and raw values.
+    members: Vec<(&'a [u8], &'a [u8])>,
+}
+
+impl<'a> Lookups<'a> {
+    /// Value of the member at `path`. It is null if the member is missing.
+    pub(super) fn value_at(
+        &mut self,
+        bytes: &'a [u8],
+        path: &[impl AsRef<str>],
+    ) -> Result<Value, Unreadable> {
+        let mut raw = bytes;
+        for name in path {
+            let mut named = self.scan(raw).members.iter().filter(|(key, _)| key_is(key, name.as_ref()));
+            let Some((_, first)) = named.next() else { return Ok(Value::Null) };
+            if named.next().is_some() {
+                return Err(Unreadable);
+            }
+            raw = first;
         }
-        raw = first;
+        parse(raw).map_err(|_| Unreadable)
     }
-    parse(raw).map_err(|_| Unreadable)
+
+    fn scan(&mut self, text: &'a [u8]) -> &ScannedObject<'a> {
+        if let Some(index) = self.scanned.iter().position(|object| std::ptr::eq(object.text, text)) {
+            return &self.scanned[index];
+        }
+
+        self.scanned.push(ScannedObject { text, members: members_of(text).collect() });
+        &self.scanned[self.scanned.len() - 1]
+    }
 }
 
-/// Raw values of the members with this name. There are none if `object` is not an object.
-fn values_named<'a>(object: &'a [u8], name: &str) -> impl Iterator<Item = &'a [u8]> {
+/// Keys and raw values of the members. There are none if `object` is not an object.
+fn members_of(object: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     let mut scanner = Scanner::members(object);
-    let members = std::iter::from_fn(move || scanner.as_mut()?.next_member());
-    members.filter(move |(key, _)| key_is(key, name)).map(|(_, value)| value)
+    std::iter::from_fn(move || scanner.as_mut()?.next_member())
 }
 
 /// Other writers to storage may escape any character of a key.
@@ -196,10 +222,11 @@ mod tests {
 
     #[test]
     fn value_is_decoded_unless_its_member_is_repeated() {
-        assert_eq!(value_at(OBJECT, &["a", "c"]), Ok(Value::from("de")));
-        assert_eq!(value_at(OBJECT, &["t"]), Ok(Value::Bool(true)));
-        assert_eq!(value_at(OBJECT, &["z", "x"]), Ok(Value::Null));
-        assert_eq!(value_at(br#"{"a":{"b":1},"a":{}}"#, &["a", "b"]), Err(Unreadable));
+        let mut lookups = Lookups::default();
+        assert_eq!(lookups.value_at(OBJECT, &["a", "c"]), Ok(Value::from("de")));
+        assert_eq!(lookups.value_at(OBJECT, &["t"]), Ok(Value::Bool(true)));
+        assert_eq!(lookups.value_at(OBJECT, &["z", "x"]), Ok(Value::Null));
+        assert_eq!(lookups.value_at(br#"{"a":{"b":1},"a":{}}"#, &["a", "b"]), Err(Unreadable));
     }
 
     #[test]

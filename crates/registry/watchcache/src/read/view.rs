@@ -136,6 +136,17 @@ impl ResourceView {
         self.resource.read(|state| Arc::clone(state.map.fields()))
     }
 
+    /// Replaces the indexed fields, while the resource is still served. If they are different, its watches end with
+    /// [`Stopped`](crate::EndReason::Stopped). Its history stays.
+    pub async fn index_by(&self, fields: Vec<IndexedField>) {
+        self.resource.index_by(fields.into()).await;
+    }
+
+    /// Number of different values that the cached objects have in a field; `None` if it is not indexed.
+    pub fn distinct_values(&self, field: &str) -> Option<usize> {
+        self.resource.read(|state| state.map.distinct_values(field))
+    }
+
     /// A revision at or above that of every write acknowledged before the call.
     ///
     /// # Errors

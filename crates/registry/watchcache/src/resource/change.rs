@@ -12,6 +12,8 @@ use crate::event::EventKind;
 
 /// Estimated size of a change without its entries, and with its part of the index of changes.
 const OVERHEAD: usize = 200;
+/// The same for each indexed field, without its texts.
+const FIELD_OVERHEAD: usize = 100;
 
 #[derive(Debug)]
 pub(crate) struct Change {
@@ -76,7 +78,12 @@ impl Change {
         }
     }
 
-    /// The same change with other entries of the object, or without cached fields.
+    /// The same change without the values of indexed fields, which can then be other ones.
+    pub(super) fn without_fields(&self) -> Change {
+        self.with_entries(self.current.clone(), self.previous.clone())
+    }
+
+    /// The same change with other entries of the object.
     pub(crate) fn with_entries(&self, current: Option<Arc<Entry>>, previous: Option<Arc<Entry>>) -> Change {
         Change { received: self.received, ..Change::new(self.revision, current, previous) }
     }
@@ -112,14 +119,9 @@ impl Change {
     /// Values of the indexed fields, read on first use. `indexed` must be the same in every call for one change.
     pub(crate) fn fields(&self, indexed: &[IndexedField]) -> &[FieldValues] {
         self.fields.get_or_init(|| {
-            let value_of = |entry: &Option<Arc<Entry>>, field: &IndexedField| {
-                entry.as_ref().map(|entry| field.value(entry))
-            };
-            let values = |field| FieldValues {
-                previous: value_of(&self.previous, field),
-                current: value_of(&self.current, field),
-            };
-            indexed.iter().map(values).collect()
+            let previous = IndexedField::values(indexed, self.previous.as_deref());
+            let current = IndexedField::values(indexed, self.current.as_deref());
+            previous.zip(current).map(|(previous, current)| FieldValues { previous, current }).collect()
         })
     }
 
@@ -139,10 +141,18 @@ impl Change {
     }
 
     /// Estimated bytes that only this change keeps alive. The map or the next change keeps the current entry, unless
-    /// the resource is not cached.
+    /// the resource is not cached. Its [fields](Self::fields) must have been read.
     pub(crate) fn size(&self, cached: bool) -> usize {
         let size = |entry: &Option<Arc<Entry>>| entry.as_ref().map_or(0, |entry| entry.size());
         let current = if cached { 0 } else { size(&self.current) };
-        OVERHEAD + size(&self.previous) + current
+        let fields = self.fields.get().expect("a ring buffer indexes a change before it counts it");
+        OVERHEAD + size(&self.previous) + current + fields.iter().map(FieldValues::size).sum::<usize>()
+    }
+}
+
+impl FieldValues {
+    fn size(&self) -> usize {
+        let texts = self.previous.iter().chain(&self.current).flatten();
+        FIELD_OVERHEAD + texts.map(|text| text.len()).sum::<usize>()
     }
 }

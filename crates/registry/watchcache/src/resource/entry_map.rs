@@ -1,10 +1,11 @@
 //! Objects of a resource by key, in a persistent map. A clone is cheap, and later changes copy only the path to the
 //! changed entry. So a reader with a clone sees one revision, and blocks no writer.
 
+use super::field_index::FieldIndex;
 use super::label_index::{LabelIndex, LabelIndexStats, LabelLookup};
-use crate::entry::{Entry, IndexedField, Unreadable};
+use crate::entry::{Entry, IndexedField};
 use crate::filter::{Filter, LabelHint};
-use imbl::{HashMap, OrdMap, OrdSet};
+use imbl::OrdMap;
 use pintle_meta::Str;
 use pintle_storage::KeyRange;
 use std::cmp::Reverse;
@@ -39,12 +40,30 @@ impl EntryMap {
         self.index.fields()
     }
 
-    /// Replaces the indexed fields.
-    pub(crate) fn index_by(&mut self, fields: Arc<[IndexedField]>) {
-        self.index = FieldIndex::new(fields);
+    /// Replaces the indexed fields by those of `index`, which has the entries of `indexed`. Only the entries that
+    /// differ between the two maps are read.
+    pub(super) fn set_index(&mut self, mut index: FieldIndex, indexed: &EntryMap) {
+        let mut earlier = indexed.entries.values().peekable();
         for entry in self.entries.values() {
-            self.index.replace(None, Some(entry));
+            while let Some(removed) = earlier.next_if(|earlier| earlier.key() < entry.key()) {
+                index.replace(Some(removed), None);
+            }
+            match earlier.next_if(|earlier| earlier.key() == entry.key()) {
+                Some(same) if Arc::ptr_eq(same, entry) => {}
+                replaced => index.replace(replaced.map(Arc::as_ref), Some(entry)),
+            }
         }
+        for removed in earlier {
+            index.replace(Some(removed), None);
+        }
+
+        self.index = index;
+    }
+
+    /// Number of different values in the indexed field with this name.
+    pub(crate) fn distinct_values(&self, name: &str) -> Option<usize> {
+        let position = self.fields().iter().position(|field| field.name == name)?;
+        Some(self.index.keys[position].len())
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<&Arc<Entry>> {
@@ -173,7 +192,7 @@ impl EntryMap {
         self.unreadable
     }
 
-    /// Whether the indexes of fields lack an entry, because one of these fields is [`Unreadable`].
+    /// Whether the indexes of fields lack an entry, because one of these fields is [`Unreadable`](crate::Unreadable).
     pub(super) fn has_unreadable_field(&self) -> bool {
         self.index.unreadable > 0
     }
@@ -181,64 +200,6 @@ impl EntryMap {
     /// Number of entries whose values have not been loaded.
     pub(crate) fn not_loaded(&self) -> usize {
         self.not_loaded
-    }
-}
-
-/// For each indexed field, the keys of the entries by value. It serves, for example, to list the pods of a node. It is
-/// persistent, like the map that it belongs to.
-#[derive(Clone, Debug, Default)]
-struct FieldIndex {
-    fields: Arc<[IndexedField]>,
-    /// One map per field.
-    keys: Vec<HashMap<Str, OrdSet<Arc<[u8]>>>>,
-    /// Number of values that can't be read, over all fields. Their keys are in no map.
-    unreadable: usize,
-}
-
-impl FieldIndex {
-    fn new(fields: Arc<[IndexedField]>) -> FieldIndex {
-        FieldIndex { keys: vec![HashMap::new(); fields.len()], fields, unreadable: 0 }
-    }
-
-    fn fields(&self) -> &Arc<[IndexedField]> {
-        &self.fields
-    }
-
-    /// Updates the index after the entry of a key has changed.
-    fn replace(&mut self, before: Option<&Entry>, after: Option<&Entry>) {
-        for (field, keys) in self.fields.iter().zip(&mut self.keys) {
-            let old = before.map(|entry| field.value(entry));
-            let new = after.map(|entry| field.value(entry));
-            if old == new {
-                continue;
-            }
-
-            match old.zip(before) {
-                Some((Ok(value), entry)) => remove(keys, &value, entry.key()),
-                Some((Err(Unreadable), _)) => self.unreadable -= 1,
-                None => {}
-            }
-            match new.zip(after) {
-                Some((Ok(value), entry)) => {
-                    _ = keys.entry(value).or_default().insert(Arc::clone(entry.shared_key()))
-                }
-                Some((Err(Unreadable), _)) => self.unreadable += 1,
-                None => {}
-            }
-        }
-    }
-
-    /// Keys with this value in the field.
-    fn keys(&self, field: usize, value: &Str) -> Option<&OrdSet<Arc<[u8]>>> {
-        self.keys.get(field)?.get(value)
-    }
-}
-
-fn remove(keys: &mut HashMap<Str, OrdSet<Arc<[u8]>>>, value: &Str, key: &[u8]) {
-    let Some(with_value) = keys.get_mut(value) else { return };
-    with_value.remove(key);
-    if with_value.is_empty() {
-        keys.remove(value);
     }
 }
 

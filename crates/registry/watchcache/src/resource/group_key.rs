@@ -48,6 +48,11 @@ impl GroupKey {
         GroupKey::new(Index::Field, (position, value))
     }
 
+    /// Those objects of a group that are in one namespace.
+    pub(crate) fn in_namespace(self, namespace: &[u8]) -> GroupKey {
+        GroupKey::new(self.index, (namespace, self.hash))
+    }
+
     /// Objects with this label. An empty `namespace` means all.
     pub(crate) fn label(namespace: &[u8], key: &str, value: &str) -> GroupKey {
         GroupKey::new(Index::Label, (namespace, key, value))

@@ -98,18 +98,29 @@ impl Horizons {
         }
     }
 
-    /// Approximate memory of the remembered values.
+    /// Approximate memory of the remembered values and buckets.
     pub(crate) fn bytes(&self) -> usize {
-        let slots: usize =
-            self.tables.iter().map(|table| table.newer.capacity() + table.older.capacity()).sum();
-        slots * VALUE_BYTES
+        let maps = self.tables.iter().flat_map(|table| [&table.newer, &table.older, &table.forgotten]);
+        maps.map(HashMap::capacity).sum::<usize>() * VALUE_BYTES
     }
 
-    /// Forgets the older generation of each table. After two calls, [`bytes`](Self::bytes) is 0.
+    /// Forgets the older generation of each table, or the buckets once there is no other. After three calls,
+    /// [`bytes`](Self::bytes) is 0.
     pub(crate) fn forget_older(&mut self) {
+        let has_values = self.tables.iter().any(|table| !table.newer.is_empty() || !table.older.is_empty());
         for table in &mut self.tables {
-            table.forget_older();
+            if has_values {
+                table.forget_older();
+            } else {
+                table.common =
+                    std::mem::take(&mut table.forgotten).into_values().fold(table.common, Horizon::union);
+            }
         }
+    }
+
+    /// Forgets the values of indexed fields, because other fields have their positions now.
+    pub(super) fn forget_fields(&mut self) {
+        self.tables[Index::Field as usize] = Table { common: self.get(GroupKey::ALL), ..Table::default() };
     }
 
     /// Horizon of the objects of a group.
@@ -193,10 +204,11 @@ mod tests {
         assert!(table.newer.len() + table.older.len() <= 2 * VALUES_MAX);
         assert!(horizons.bytes() >= 2 * VALUES_MAX * size_of::<(u64, Horizon)>());
         for _ in 0..3 {
+            assert!(horizons.bytes() > 0, "the buckets count, too");
+            horizons.forget_older();
             for number in names.clone() {
                 assert!(horizons.get(name(number)).floor >= Revision::new(number));
             }
-            horizons.forget_older();
         }
         assert_eq!(horizons.bytes(), 0);
         assert_eq!(horizons.get(GroupKey::namespace(b"quiet")), Horizon::default());

@@ -3,12 +3,11 @@
 
 use super::change::Change;
 use super::entry_map::EntryMap;
+use super::field_index::FieldIndex;
 use super::loaded_history::LoadedHistory;
 use super::publish::change_of;
 use super::resource_cache::{ResourceCache, Retention, State, Usage};
-use super::watcher_state::WatcherState;
-use crate::entry::{Entry, IndexedField, ValueBuffers};
-use crate::event::EndReason;
+use crate::entry::{Entry, ValueBuffers};
 use bytes::Bytes;
 use pintle_storage::{Event, KeyRange, KeyValue, Revision, key};
 use std::collections::HashMap;
@@ -38,25 +37,24 @@ impl ResourceCache {
         }
 
         // A backfill that has failed leaves some changes from before the floor.
-        let LoadedHistory { fields, events, dropped, .. } = loaded.history;
+        let LoadedHistory { fields, events, mut dropped, .. } = loaded.history;
         let events = events.into_values().filter(|event| event.revision() > loaded.floor);
         let (changes, floor) = self.history(events, &map, loaded.floor);
 
         self.update(|state, woken| {
             // The indexed fields may have changed since they were read.
             if state.map.fields() != map.fields() {
-                map.index_by(Arc::clone(state.map.fields()));
+                map.set_index(FieldIndex::new(Arc::clone(state.map.fields())), &EntryMap::default());
             }
 
             state.map = map;
             state.applied = loaded.revision;
             state.checkpoints.clear();
             state.reset_ring(floor, woken);
-            state.ring.set_dropped(dropped);
-            // The horizons refer to fields by their position.
             if *state.map.fields() != fields {
-                state.reset_ring(state.ring.floor(), woken);
+                dropped.forget_fields();
             }
+            state.ring.set_dropped(dropped);
             state.ring.extend(changes, state.map.fields());
         });
 
@@ -181,31 +179,6 @@ impl ResourceCache {
             state.checkpoints.clear();
         });
         self.all_loaded.send_replace(true);
-    }
-
-    /// Replaces the indexed fields. All watches end if they are different.
-    pub(crate) fn set_fields(&self, fields: Vec<IndexedField>) {
-        self.update(|state, woken: &mut Vec<Arc<WatcherState>>| {
-            if **state.map.fields() == *fields {
-                return;
-            }
-
-            state.map.index_by(fields.into());
-            // Checkpoints are still indexed by the old fields.
-            state.checkpoints.clear();
-
-            // Groups of watchers refer to fields by their position.
-            state.end_watchers(EndReason::Stopped, woken);
-
-            // Changes cache the values of the old fields.
-            let without_cached_fields =
-                |change: Arc<Change>| change.with_entries(change.current.clone(), change.previous.clone());
-            let changes = state.ring.drain();
-            state.ring.extend(
-                changes.into_iter().map(|change| Arc::new(without_cached_fields(change))),
-                state.map.fields(),
-            );
-        });
     }
 }
 

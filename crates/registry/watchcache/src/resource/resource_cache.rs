@@ -168,11 +168,7 @@ impl ResourceCache {
 
     /// Ends all watches after the changes that are published.
     pub(crate) fn close_watchers(&self) {
-        self.update(|state, woken| {
-            // First, because ending the watches removes their groups.
-            state.watchers.close(woken);
-            state.end_watchers(EndReason::Stopped, woken);
-        });
+        self.update(State::close_watchers);
     }
 
     /// Drops the oldest changes of at least `min_age` until about `bytes` are freed. Returns whether it dropped any.
@@ -325,6 +321,12 @@ impl State {
             }
             !is_expired
         });
+    }
+
+    pub(super) fn close_watchers(&mut self, woken: &mut Vec<Arc<WatcherState>>) {
+        // First, because ending the watches removes their groups.
+        self.watchers.close(woken);
+        self.end_watchers(EndReason::Stopped, woken);
     }
 
     pub(super) fn end_watchers(&mut self, reason: EndReason, woken: &mut Vec<Arc<WatcherState>>) {

@@ -116,8 +116,8 @@ impl Ring {
         assert!(change.revision >= last, "changes come in the order of revisions");
 
         self.drop_old_encoded(change.received);
-        self.change_bytes += change.size(self.cached);
         self.by_key.insert(&change, self.next(), fields);
+        self.change_bytes += change.size(self.cached);
         self.slots.push_back(Slot { change, events: Vec::new() });
         Some(self.next() - 1)
     }
@@ -126,6 +126,20 @@ impl Ring {
     pub(crate) fn extend(&mut self, changes: impl IntoIterator<Item = Arc<Change>>, fields: &[IndexedField]) {
         for change in changes {
             self.push(change, fields);
+        }
+    }
+
+    /// Indexes the changes by other fields. `prepared` has copies of some of them that have read these already.
+    pub(super) fn index_by(&mut self, fields: &[IndexedField], prepared: &BTreeMap<Seq, Arc<Change>>) {
+        self.by_key = ChangeIndex::default();
+        self.change_bytes = 0;
+        self.horizons.forget_fields();
+
+        for (seq, slot) in (self.first..).zip(&mut self.slots) {
+            slot.change =
+                prepared.get(&seq).cloned().unwrap_or_else(|| Arc::new(slot.change.without_fields()));
+            self.by_key.insert(&slot.change, seq, fields);
+            self.change_bytes += slot.change.size(self.cached);
         }
     }
 

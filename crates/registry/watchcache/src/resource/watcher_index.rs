@@ -149,11 +149,14 @@ impl WatcherIndex {
         self.groups.keys().copied().filter(|key| key.index == index).for_each(visit);
     }
 
-    fn each_field_key(&self, change: &Change, fields: &[IndexedField], visit: impl FnMut(GroupKey)) {
+    fn each_field_key(&self, change: &Change, fields: &[IndexedField], mut visit: impl FnMut(GroupKey)) {
         if change.has_unreadable_field(fields) {
             self.each_key(Index::Field, visit);
         } else {
-            change.each_field_key(fields, visit);
+            change.each_field_key(fields, |key| {
+                visit(key);
+                visit(key.in_namespace(change.namespace()));
+            });
         }
     }
 

@@ -78,7 +78,8 @@ impl WatchRequest {
             };
         }
         if let Some((position, value)) = self.scope.field_of(fields) {
-            return GroupKey::field(position, value);
+            let key = GroupKey::field(position, value);
+            return namespace.map_or(key, |namespace| key.in_namespace(namespace));
         }
         if let Some(hint) = self.filter.as_deref().and_then(Filter::label_hint)
             && let Some((key, value)) = hint.exact()

@@ -322,6 +322,11 @@ impl Watcher {
             return Some(reason);
         }
 
+        // A closed group outlives its indexed fields, but the changes have the values of the current ones.
+        if self.field.is_some() && !Arc::ptr_eq(&group.fields, state.map.fields()) {
+            return Some(EndReason::Stopped);
+        }
+
         // No change from the end of the group on concerns the watcher, so dropping those does not expire it.
         let was_passed = position < group.end().min(state.ring.first());
         if !was_passed {

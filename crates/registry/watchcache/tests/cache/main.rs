@@ -6,6 +6,7 @@
 mod consistent_reads;
 mod fixture;
 mod history;
+mod indexed_fields;
 mod informer;
 mod label_index;
 mod loading;

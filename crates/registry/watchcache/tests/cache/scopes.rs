@@ -38,8 +38,7 @@ async fn only_watchers_in_scope_are_woken() {
     assert_eq!(wakes(&fixture, object, &writes).await, (1, 1));
     // Includes the change that moves the pod away from the node.
     assert_eq!(wakes(&fixture, node, &writes).await, (3, 3));
-    // The index only uses the field. The namespace is checked afterwards.
-    assert_eq!(wakes(&fixture, both, &writes).await, (3, 1));
+    assert_eq!(wakes(&fixture, both, &writes).await, (1, 1));
 }
 
 #[tokio::test(start_paused = true)]

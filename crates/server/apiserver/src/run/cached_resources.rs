@@ -1,7 +1,6 @@
 //! The built-in resources of the watch cache, and the fields by which it indexes them.
 
 use pintle_catalog::catalog;
-use pintle_meta::Str;
 use pintle_resources::indexed_field;
 use pintle_schema::Resource;
 use pintle_schema::resource::Storage;
@@ -22,7 +21,7 @@ pub(super) fn built_in() -> Vec<ResourceConfig> {
 
 /// Watches are grouped only by the first field, so the others may have few values.
 fn indexed_names<'a>(resource: &Resource, storage: &'a Storage) -> Vec<&'a str> {
-    let mut names: Vec<&str> = storage.indexed.iter().map(Str::as_str).collect();
+    let mut names: Vec<&str> = storage.indexed.iter().map(|indexed| indexed.path.as_str()).collect();
 
     // Without this index, the work for one node would grow with the number of nodes.
     let mut selectable = resource.versions.iter().flat_map(|version| &version.selectable_fields);

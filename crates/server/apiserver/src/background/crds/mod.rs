@@ -22,10 +22,11 @@ use pintle_handlers::{Server, StartHook, loopback};
 use pintle_meta::{Status, Str, Value};
 use pintle_resources::{
     API_EXTENSIONS_GROUP, API_REGISTRATION_GROUP, CRD_PLURAL, CachedResource, CustomGroups, Group,
-    ResourceEndpoint,
+    ResourceEndpoint, indexed_field,
 };
 use pintle_retry::{Outage, OutageChange};
 use pintle_schema::Resource;
+use pintle_schema::resource::Storage;
 use pintle_storage::{ClusterIndex, ClusterRevision, Revision};
 use pintle_watchcache::{Error as CacheError, Freshness, Informer, Snapshot};
 use placement::PlacementController;
@@ -155,6 +156,8 @@ impl CrdController {
         }
         join_all(deletions).await;
 
+        // Before a resource is served, because a watch that began without its index would never use it.
+        self.index_selectable_fields(server, &changed).await;
         self.serve(server, &changed);
         server.lifecycle.start_hooks.pass(StartHook::CrdInformerSynced);
         if has_all_crds {
@@ -210,6 +213,25 @@ impl CrdController {
             missing.filter_map(|name| name.split_once('.')).map(|(_, group)| Str::from(group)).collect();
         changed.groups.extend(self.groups.incomplete.symmetric_difference(&incomplete).cloned());
         self.groups.incomplete = incomplete;
+    }
+
+    /// Indexes the objects by the selectable fields that their CRDs have now. It visits unchanged CRDs too, because their
+    /// objects may have moved to another storage cluster.
+    async fn index_selectable_fields(&self, server: &Server, changed: &Changes) {
+        let has_index = |storage: &Storage| !storage.indexed.is_empty();
+        let outdated = changed.outdated.iter().filter_map(|resource| resource.storage.as_ref());
+        let had_index: BTreeSet<&Str> =
+            outdated.filter(|storage| has_index(storage)).map(|storage| &storage.prefix).collect();
+
+        for state in self.crds.values() {
+            let Some(storage) = state.resource.as_ref().and_then(|resource| resource.storage.as_ref()) else {
+                continue;
+            };
+            if has_index(storage) || had_index.contains(&storage.prefix) {
+                let fields = storage.indexed.iter().map(|indexed| indexed_field(storage, &indexed.path));
+                server.storage.cache.resource(&storage.prefix).index_by(fields.collect()).await;
+            }
+        }
     }
 
     fn replace(&mut self, name: &str, new: CrdState, changed: &mut Changes) {

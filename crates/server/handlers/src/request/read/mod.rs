@@ -2,6 +2,7 @@
 //! not in it.
 
 mod component_statuses;
+mod field_lookup;
 mod get;
 mod list;
 mod list_options;

@@ -3,6 +3,7 @@
 //!
 //! If an object is too damaged to tell whether it is selected, the request fails, as in kube-apiserver.
 
+use super::field_lookup;
 use super::list_options::ListOptions;
 use super::watch_metrics::resource_labels;
 use crate::request::respond::decode;
@@ -32,7 +33,10 @@ pub(crate) struct SelectionPredicate {
     shard: Option<Arc<ShardSelector>>,
     /// Counts the objects that are in other shards. Only a watch has it.
     filtered_events: Option<Counter>,
+    /// The indexed fields that are served as they are stored.
     indexed: Arc<[IndexedField]>,
+    /// An indexed field, and the value that all selected objects are stored with.
+    lookup: Option<(Str, Str)>,
     /// Further fields of the selector that can be read from a stored message, by their paths.
     scanned: Vec<(Str, StoredField)>,
     fields_id: SelectableFieldsId,
@@ -50,7 +54,8 @@ impl SelectionPredicate {
         let fields_id =
             SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
 
-        let indexed = view.fields();
+        // The index of a custom resource only narrows the search. Its objects are decoded to tell whether they match.
+        let indexed = if resource.is_custom() { Arc::default() } else { view.fields() };
         let scanned = scanned_fields(endpoint, &options.fields, &indexed);
         SelectionPredicate {
             endpoint: endpoint.clone(),
@@ -59,6 +64,7 @@ impl SelectionPredicate {
             shard: options.shard.clone(),
             filtered_events: None,
             indexed,
+            lookup: field_lookup::narrowest(endpoint, view, options),
             scanned,
             fields_id,
         }
@@ -130,28 +136,9 @@ impl SelectionPredicate {
         WatchScope { namespace, name, field: self.indexed() }
     }
 
-    /// The indexed fields that select fewer objects than a label or a namespace does. The node of a Pod does, and its
-    /// phase does not.
-    fn narrow_fields(&self) -> &[IndexedField] {
-        if self.endpoint.resource.is_custom() {
-            &self.indexed
-        } else {
-            self.indexed.get(..1).unwrap_or_default()
-        }
-    }
-
-    /// The first narrow field that has to have one value, and this value.
+    /// An indexed field, and the value that all selected objects are stored with.
     pub(crate) fn indexed(&self) -> Option<(Str, Str)> {
-        for indexed in self.narrow_fields() {
-            for selectable in &self.endpoint.version().selectable_fields {
-                if selectable.field == indexed.name
-                    && let Some(value) = self.fields.exact(&selectable.label)
-                {
-                    return Some((indexed.name.clone(), Str::from(value)));
-                }
-            }
-        }
-        None
+        self.lookup.clone()
     }
 
     fn shard_matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
@@ -336,8 +323,9 @@ impl Filter for SelectionPredicate {
     }
 
     fn allows_field(&self, name: &str, value: &str) -> bool {
-        let mut terms = self.fields.requirements().iter().filter(|term| self.member(&term.field) == name);
-        terms.all(|term| term.allows(value))
+        let terms = self.fields.requirements().iter().filter(|term| self.member(&term.field) == name);
+        let is_allowed = |served: &str| terms.clone().all(|term| term.allows(served));
+        field_lookup::may_be_served_as(&self.endpoint.resource, name, value, is_allowed)
     }
 
     fn label_hint(&self) -> Option<LabelHint> {

@@ -313,7 +313,7 @@ fn indexed_value<'a>(
     scope: &'a WatchScope,
     endpoint: &ResourceEndpoint,
 ) -> Option<&'a Str> {
-    // A change of the CRD may remove the index before the watch begins.
+    // Its index has stored values, some of which may be pruned. A change of the CRD may also remove it.
     if endpoint.resource.is_custom() {
         return None;
     }
