@@ -2,6 +2,7 @@
 
 use crate::client::{Client, Pool};
 use crate::failure::Failure;
+use crate::listing::start_informer;
 use crate::measure::{Measured, Meter, measure};
 use crate::progress::bar;
 use crate::requests::Requests;
@@ -26,6 +27,9 @@ pub(crate) struct Lists {
     /// Accept gzip compression
     #[arg(long)]
     pub(crate) gzip: bool,
+    /// Read each list as the initial events of a watch, as informers do
+    #[arg(long, conflicts_with_all = ["limit", "gzip"])]
+    pub(crate) streaming: bool,
     /// resourceVersion parameter; empty for the most recent one
     #[arg(long, default_value = "")]
     pub(crate) resource_version: String,
@@ -51,7 +55,8 @@ pub(crate) async fn run(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) -> R
 
     let media_type = objects.encoding.media_type();
     let gzip = if args.gzip { ", gzip" } else { "" };
-    let title = format!("list {}, {media_type}{gzip}, {} clients", objects.kind.plural(), objects.clients);
+    let verb = if args.streaming { "streaming list" } else { "list" };
+    let title = format!("{verb} {}, {media_type}{gzip}, {} clients", objects.kind.plural(), objects.clients);
     measure(title, "lists", pids, &meter, work).await
 }
 
@@ -64,10 +69,22 @@ async fn repeat_list(
     bar: &ProgressBar,
 ) -> Result<(), Failure> {
     while taken.fetch_add(1, Ordering::Relaxed) < args.rounds {
-        list(&mut client, args, meter).await?;
+        if args.streaming {
+            stream(&mut client, args, meter).await?;
+        } else {
+            list(&mut client, args, meter).await?;
+        }
         bar.inc(1);
     }
     Ok(())
+}
+
+/// Reads a streaming list up to the end of its initial events.
+async fn stream(client: &mut Client, args: &Lists, meter: &Meter) -> Result<(), Failure> {
+    let path = format!("/api/v1/{}?resourceVersion={}", args.objects.kind.plural(), args.resource_version);
+    let sent_at = Instant::now();
+    let informer = start_informer(client, args.objects.encoding.get(path)).await;
+    meter.record(sent_at, informer.map(|(bytes, _watch)| bytes))
 }
 
 /// Gets all pages of a list, and records them as one request.

@@ -19,6 +19,7 @@ mod failure;
 mod fanout;
 mod flood_bench;
 mod frames;
+mod listing;
 mod lists;
 mod livez;
 mod machine;
@@ -97,7 +98,7 @@ enum Work {
     Patch(Requests),
     /// Get single objects
     Get(Requests),
-    /// List all objects, with pagination if --limit is set
+    /// List all objects, with pagination if --limit is set, or as a streaming list
     List(Lists),
     /// Renew Leases (PUT), each client its own, as kubelets do
     Lease(Requests),
@@ -109,7 +110,7 @@ enum Work {
     Livez(Livez),
     /// Create objects, and keep them
     Fill(Requests),
-    /// Create CustomResourceDefinitions, and wait until they are established
+    /// Install CustomResourceDefinitions, create an object of each kind, read OpenAPI, and start an informer for each kind
     #[command(name = "definitions")]
     Crds(Crds),
     /// Play the kubelets, the scheduler and the controllers of a cluster

@@ -107,6 +107,19 @@ impl Meter {
         *counts.failures.entry(message).or_default() += 1;
     }
 
+    /// Records a request that has returned this number of bytes, or that the server has rejected.
+    ///
+    /// # Errors
+    /// Any other failure, such as a lost connection.
+    pub(crate) fn record(&self, sent_at: Instant, bytes: Result<usize, Failure>) -> Result<(), Failure> {
+        match bytes {
+            Ok(bytes) => self.took(sent_at.elapsed(), bytes),
+            Err(Failure::Server(response)) => self.failed(response),
+            Err(failure) => return Err(failure),
+        }
+        Ok(())
+    }
+
     pub(crate) fn count(&self) -> u64 {
         self.counts.lock().all.len()
     }

@@ -1,7 +1,8 @@
-//! An admission webhook that allows everything.
+//! A webhook that admits every request, and converts objects by changing nothing but their apiVersion.
 
 use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
+use crate::manifests::set;
 use bytes::Bytes;
 use http::{Request, Response, header};
 use http_body_util::{BodyExt, Full, Limited};
@@ -10,7 +11,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use pintle_launcher::pki::Subject;
-use pintle_meta::{Value, base64};
+use pintle_meta::{Object, Value, base64};
 use pintle_soak::WebhookServer;
 use pintle_soak::media_type::JSON;
 use std::io;
@@ -23,8 +24,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 
-/// Size limit of a review, in bytes.
-const REVIEW_MAX: usize = 1 << 20;
+/// Size limit of a review, in bytes. One of a conversion may have a whole list.
+const REVIEW_MAX: usize = 64 << 20;
 /// Pause after a connection could not be accepted, such as for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_secs(1);
 
@@ -91,25 +92,45 @@ async fn serve(stream: TcpStream, state: Arc<State>) -> io::Result<()> {
 
     let service = service_fn(move |request| {
         state.calls.fetch_add(1, Ordering::Relaxed);
-        allow(request, state.delay)
+        respond(request, state.delay)
     });
     let builder = auto::Builder::new(TokioExecutor::new());
     builder.serve_connection(stream, service).await.map_err(io::Error::other)
 }
 
-async fn allow(request: Request<Incoming>, delay: Duration) -> Result<Response<Full<Bytes>>, Failure> {
+async fn respond(request: Request<Incoming>, delay: Duration) -> Result<Response<Full<Bytes>>, Failure> {
     let body = Limited::new(request.into_body(), REVIEW_MAX).collect().await.map_err(io::Error::other)?;
-    let uid = Json.decode(&body.to_bytes())?.text_at(&["request", "uid"]).to_owned();
+    let review = Json.decode(&body.to_bytes())?;
 
     // A sleep of no time would still wait for the next tick of the timer.
     if !delay.is_zero() {
         sleep(delay).await;
     }
 
+    let request = &review["request"];
+    let mut response = match review.kind() {
+        "ConversionReview" => converted(request),
+        _ => Value::from([("allowed", true.into())]),
+    };
+    set(&mut response, &["uid"], request["uid"].clone());
+
     let review = Value::from([
-        ("apiVersion", "admission.k8s.io/v1".into()),
-        ("kind", "AdmissionReview".into()),
-        ("response", Value::from([("uid", uid.into()), ("allowed", true.into())])),
+        ("apiVersion", review.api_version().into()),
+        ("kind", review.kind().into()),
+        ("response", response),
     ]);
     Ok(Response::builder().header(header::CONTENT_TYPE, JSON).body(Full::new(Json.encode(&review)?))?)
+}
+
+fn converted(request: &Value) -> Value {
+    let convert = |object: &Value| {
+        let mut object = object.clone();
+        if let Some(members) = object.as_map_mut() {
+            members.insert("apiVersion", request["desiredAPIVersion"].clone());
+        }
+        object
+    };
+
+    let objects = request.items_at(&["objects"]).iter().map(convert).collect();
+    Value::from([("result", Value::from([("status", "Success".into())])), ("convertedObjects", objects)])
 }

@@ -89,7 +89,7 @@ async fn create_pod(client: &mut Client) -> Result<(), Failure> {
 /// Repeats the request of a row, and prints its line of the table.
 async fn measure(row: &Row, client: &mut Client, server_pid: u32, duration: Duration) -> Result<(), Failure> {
     for number in 0..WARM_UP {
-        client.must(&(row.call)(number)).await?;
+        row.send(client, number).await?;
     }
 
     let progress = bar(duration.as_millis() as u64, row.name);
@@ -98,7 +98,7 @@ async fn measure(row: &Row, client: &mut Client, server_pid: u32, duration: Dura
     let started = Instant::now();
     while started.elapsed() < duration {
         let sent_at = Instant::now();
-        client.must(&(row.call)(WARM_UP + latencies.len() as u64)).await?;
+        row.send(client, WARM_UP + latencies.len() as u64).await?;
         latencies.push(sent_at.elapsed());
         progress.set_position(started.elapsed().as_millis() as u64);
     }

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::failure::Failure;
+use crate::listing::Listing;
 use pintle_benches::POD_CONFIG;
 use pintle_soak::Call;
 use pintle_soak::media_type::{APPLY, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH};
@@ -31,12 +32,15 @@ pub(super) struct Row {
     pub(super) about: &'static str,
     pub(super) extensions: Extensions,
     /// Makes the request with this number.
-    pub(super) call: fn(u64) -> Call,
+    call: fn(u64) -> Call,
+    /// `None` if the request is no list.
+    listing: Option<Listing>,
 }
 
-pub(super) static ROWS: [Row; 12] = [
+pub(super) static ROWS: [Row; 13] = [
     Row::new("get", "get, for comparison", |_| Call::get(POD)),
-    Row::new("list", "list of one object", |_| Call::get(PODS)),
+    Row::list("list", "list of one object", Listing::Plain),
+    Row::list("streaming-list", "the same as a streaming list", Listing::Streaming),
     Row::new("apply-same", "apply, no changes", |_| patch(APPLY, POD_CONFIG.to_owned())),
     Row::new("strategic-same", "strategic merge patch, no changes", |_| set_image(0)),
     Row::new("strategic", "strategic merge patch, an image changes", set_image),
@@ -51,11 +55,24 @@ pub(super) static ROWS: [Row; 12] = [
 
 impl Row {
     const fn new(name: &'static str, about: &'static str, call: fn(u64) -> Call) -> Row {
-        Row { name, about, extensions: Extensions::None, call }
+        Row { name, about, extensions: Extensions::None, call, listing: None }
+    }
+
+    const fn list(name: &'static str, about: &'static str, listing: Listing) -> Row {
+        Row { name, about, extensions: Extensions::None, call: |_| Call::get(PODS), listing: Some(listing) }
     }
 
     const fn create(name: &'static str, about: &'static str, extensions: Extensions) -> Row {
-        Row { name, about, extensions, call: create_as_dry_run }
+        Row { name, about, extensions, call: create_as_dry_run, listing: None }
+    }
+
+    /// Sends the request with this number, which must succeed.
+    pub(super) async fn send(&self, client: &mut Client, number: u64) -> Result<(), Failure> {
+        let call = (self.call)(number);
+        match self.listing {
+            Some(listing) => listing.read(client, call).await,
+            None => client.discard(&call).await,
+        }
     }
 }
 

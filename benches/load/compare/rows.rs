@@ -3,6 +3,7 @@
 use super::args::CompareArgs;
 use crate::encoding::Encoding;
 use crate::fanout::{self, By, Fanout};
+use crate::listing::Listing;
 use clap::ValueEnum;
 
 /// Duration of a row with a fixed rate at the scale 1.
@@ -46,6 +47,12 @@ pub(super) enum Row {
     ListProtobuf,
     /// List by a label that no Pod has
     ListByLabel,
+    /// list-json as a streaming list
+    StreamJson,
+    /// list-protobuf as a streaming list
+    StreamProtobuf,
+    /// list-by-label as a streaming list
+    StreamByLabel,
     /// Create a ConfigMap or a Secret of 1 KB, which keeps two storage clusters equally busy
     TwoResources,
     /// Request of `pintle-load cluster`, with its events; each round adds another cluster
@@ -75,8 +82,8 @@ pub(super) enum Operation {
     CreateCustom,
     ApplyCustom,
     GetPod,
-    List(Encoding),
-    ListByLabel,
+    List(Encoding, Listing),
+    ListByLabel(Listing),
 }
 
 /// What a batch does to the server.
@@ -94,7 +101,15 @@ impl Row {
     }
 
     pub(super) fn is_list(self) -> bool {
-        matches!(self, Row::ListJson | Row::ListProtobuf | Row::ListByLabel)
+        matches!(
+            self,
+            Row::ListJson
+                | Row::ListProtobuf
+                | Row::ListByLabel
+                | Row::StreamJson
+                | Row::StreamProtobuf
+                | Row::StreamByLabel
+        )
     }
 
     /// Its value in `--rows`.
@@ -119,6 +134,9 @@ impl Row {
             Row::ListJson => "list Pods, JSON",
             Row::ListProtobuf => "list Pods, protobuf",
             Row::ListByLabel => "list by a label, no match",
+            Row::StreamJson => "streaming list, JSON",
+            Row::StreamProtobuf => "streaming list, protobuf",
+            Row::StreamByLabel => "streaming list, no match",
             Row::TwoResources => "create a ConfigMap or a Secret",
             Row::Cluster => "request of a simulated cluster",
             Row::Failover => "resume all watches after a kill",
@@ -142,9 +160,12 @@ impl Row {
             Row::CreateCustom => Operation::CreateCustom,
             Row::ApplyCustom => Operation::ApplyCustom,
             Row::GetPod => Operation::GetPod,
-            Row::ListJson => Operation::List(Encoding::Json),
-            Row::ListProtobuf => Operation::List(Encoding::Protobuf),
-            Row::ListByLabel => Operation::ListByLabel,
+            Row::ListJson => Operation::List(Encoding::Json, Listing::Plain),
+            Row::ListProtobuf => Operation::List(Encoding::Protobuf, Listing::Plain),
+            Row::ListByLabel => Operation::ListByLabel(Listing::Plain),
+            Row::StreamJson => Operation::List(Encoding::Json, Listing::Streaming),
+            Row::StreamProtobuf => Operation::List(Encoding::Protobuf, Listing::Streaming),
+            Row::StreamByLabel => Operation::ListByLabel(Listing::Streaming),
             Row::TwoResources => Operation::CreateConfigMapOrSecret,
         };
 
@@ -159,7 +180,7 @@ impl Row {
 impl Operation {
     pub(super) fn access(self) -> Access {
         match self {
-            Operation::GetPod | Operation::List(_) | Operation::ListByLabel => Access::Read,
+            Operation::GetPod | Operation::List(..) | Operation::ListByLabel(_) => Access::Read,
             _ => Access::Write,
         }
     }
@@ -168,7 +189,7 @@ impl Operation {
     pub(super) fn requests(self, rate: Option<u32>, scale: f64) -> usize {
         let unscaled = match (self, rate) {
             (_, Some(rate)) => f64::from(rate) * SECONDS,
-            (Operation::List(_), None) => 10.0,
+            (Operation::List(..), None) => 10.0,
             (Operation::GetPod, None) => 20_000.0,
             (_, None) => 5000.0,
         };

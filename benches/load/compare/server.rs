@@ -203,7 +203,7 @@ impl Server {
         };
         // With the same clients for more servers, each would share its syncs and wake-ups among fewer requests.
         let factor = self.shape.map_or(1, |shape| shape.apiservers * shape.storage_clusters);
-        let clients = if matches!(operation, Operation::List(_)) { 1 } else { args.clients * factor };
+        let clients = if matches!(operation, Operation::List(..)) { 1 } else { args.clients * factor };
 
         let worker = |number: usize| Worker {
             client: self.pool.client(number),

@@ -62,6 +62,9 @@ impl Worker {
             };
             match self.operation {
                 Operation::RenewLease => self.object = self.client.fetch(&call).await?,
+                Operation::List(_, listing) | Operation::ListByLabel(listing) => {
+                    listing.read(&mut self.client, call).await?
+                }
                 _ => self.client.discard(&call).await?,
             }
             meter.took(start.elapsed(), 0);
@@ -103,8 +106,8 @@ impl Worker {
                 let name = pod_name(self.pod_numbers.start + turn % self.pod_numbers.len());
                 Ok(Json.get(format!("{}/{name}", self.pods())))
             }
-            Operation::List(encoding) => Ok(encoding.get(self.pods())),
-            Operation::ListByLabel => Ok(Json.get(format!("{}?labelSelector=app%3Dnone", self.pods()))),
+            Operation::List(encoding, _) => Ok(encoding.get(self.pods())),
+            Operation::ListByLabel(_) => Ok(Json.get(format!("{}?labelSelector=app%3Dnone", self.pods()))),
         }
     }
 

@@ -1,8 +1,10 @@
 //! The cells of the matrix, and the request of each.
 
-use super::shape::{NAME, Shape};
+use super::sample::{NAME, Sample};
+use super::shape::Shape;
 use crate::args::value_name;
 use crate::expensive::TABLE;
+use crate::listing::Listing;
 use clap::ValueEnum;
 use pintle_soak::Call;
 use pintle_soak::media_type::{APPLY, JSON, MERGE_PATCH, PROTOBUF};
@@ -10,7 +12,8 @@ use std::fmt;
 
 pub(super) const NEW_LABEL: &str = r#"{"metadata":{"labels":{"changed":"yes"}}}"#;
 
-/// Each of the clients sends the same request once, and all do so at the same time.
+/// Each of the clients sends the same request once, and all do so at the same time. If the shape has several resources,
+/// the requests take them in turn, and go on until each has had one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cell {
     pub(super) verb: Verb,
@@ -24,6 +27,8 @@ pub(super) struct Cell {
 pub(super) enum Verb {
     Get,
     List,
+    /// The same list, as the initial events of a watch
+    StreamingList,
     /// A watch, until its initial event
     Watch,
     /// One change for watches that are open already
@@ -37,6 +42,10 @@ pub(super) enum Verb {
     Status,
     /// A get of the subresource `scale`
     Scale,
+    /// A get of /openapi/v2
+    OpenapiV2,
+    /// A get of the OpenAPI v3 document of the object's group and version
+    OpenapiV3,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -54,31 +63,39 @@ impl Cell {
     /// Whether the API has this combination.
     pub(super) fn exists(self) -> bool {
         let is_custom = self.shape.is_custom();
+        if matches!(self.verb, Verb::OpenapiV2 | Verb::OpenapiV3) {
+            // The documents don't depend on objects, and only this shape has large ones.
+            return self.shape == Shape::ManyCrds && matches!(self.format, Format::Json | Format::Protobuf);
+        }
+
         let has_verb = is_custom || !matches!(self.verb, Verb::Status | Verb::Scale);
         let has_format = match self.format {
             Format::Protobuf => !is_custom,
-            Format::OtherVersion => is_custom,
+            // With a webhook, all formats are in the other version.
+            Format::OtherVersion => is_custom && self.shape != Shape::Webhook,
             Format::Yaml => !self.is_watch(),
             Format::Json | Format::Table | Format::Metadata => true,
         };
         has_verb && has_format
     }
 
-    pub(super) fn is_watch(self) -> bool {
-        matches!(self.verb, Verb::Watch | Verb::Event)
+    fn is_watch(self) -> bool {
+        matches!(self.verb, Verb::StreamingList | Verb::Watch | Verb::Event)
     }
 
     /// `resource_version` is that of the stored object, or the one after which a watch waits for its event.
-    pub(super) fn request(self, resource_version: &str) -> Call {
-        let version = if self.format == Format::OtherVersion { "v2" } else { "v1" };
-        let collection = self.shape.collection(version);
+    pub(super) fn request(self, sample: Sample, resource_version: &str) -> Call {
+        let is_converted = self.format == Format::OtherVersion || self.shape == Shape::Webhook;
+        let version = if is_converted { "v2" } else { "v1" };
+        let collection = sample.collection(version);
         let object = format!("{collection}/{NAME}");
         let dry_run = |path: &str| format!("{path}?dryRun=All&fieldManager=matrix");
-        let write = |name: &str, resource_version: &str| self.shape.create(version, name, resource_version);
+        let write = |name: &str, resource_version: &str| sample.create(version, name, resource_version);
 
         let call = match self.verb {
             Verb::Get => Call::get(object),
             Verb::List => Call::get(collection),
+            Verb::StreamingList => Listing::Streaming.call(Call::get(collection)),
             Verb::Watch => Call::get(format!("{collection}?watch=1")),
             Verb::Event => Call::get(format!("{collection}?watch=1&resourceVersion={resource_version}")),
             Verb::Create => Call { path: dry_run(&collection), ..write("new", "") },
@@ -94,6 +111,8 @@ impl Cell {
                 Call::patch(dry_run(&(object + "/status")), MERGE_PATCH, r#"{"status":{"replicas":1}}"#)
             }
             Verb::Scale => Call::get(object + "/scale"),
+            Verb::OpenapiV2 => Call::get("/openapi/v2"),
+            Verb::OpenapiV3 => Call::get(format!("/openapi/v3/{}", sample.api(version))),
         };
         call.accept(self.media_type())
     }
@@ -101,6 +120,12 @@ impl Cell {
     fn media_type(self) -> &'static str {
         match self.format {
             Format::Json | Format::OtherVersion => JSON,
+            Format::Protobuf if self.verb == Verb::OpenapiV2 => {
+                "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
+            }
+            Format::Protobuf if self.verb == Verb::OpenapiV3 => {
+                "application/com.github.proto-openapi.spec.v3@v1.0+protobuf"
+            }
             Format::Protobuf => PROTOBUF,
             Format::Yaml => "application/yaml",
             Format::Table => TABLE,
@@ -116,7 +141,7 @@ impl fmt::Display for Cell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:7}{:14}{:14}{:7}",
+            "{:15}{:14}{:14}{:7}",
             value_name(&self.verb),
             value_name(&self.format),
             value_name(&self.shape),

@@ -18,6 +18,9 @@ pub(super) struct Limits {
     /// A cell fails if the p99 of /livez/ping is higher. Without this flag, only counts are judged
     #[arg(long, value_name = "MILLISECONDS")]
     livez_millis: Option<u64>,
+    /// The same for the small writes of another user
+    #[arg(long, value_name = "MILLISECONDS")]
+    other_millis: Option<u64>,
 }
 
 impl Limits {
@@ -32,6 +35,7 @@ impl Limits {
     ) -> Vec<&'static str> {
         let probes_min = cpu.div_duration_f64(CPU_TIME_PER_PROBE) as usize;
         let latency_max = self.livez_millis.map_or(Duration::MAX, Duration::from_millis);
+        let other_latency_max = self.other_millis.map_or(Duration::MAX, Duration::from_millis);
 
         let checks = [
             ("nothing served", responses.served == 0),
@@ -42,6 +46,7 @@ impl Limits {
             ("health checks slow", observed.health.p99() > latency_max),
             ("other user rejected", observed.neighbour.failed > 0),
             ("other user stalled", observed.neighbour.latencies.len() < probes_min),
+            ("other user slow", observed.neighbour.p99() > other_latency_max),
         ];
         checks.into_iter().filter_map(|(name, is_violated)| is_violated.then_some(name)).collect()
     }
@@ -53,7 +58,7 @@ mod tests {
 
     #[test]
     fn stall_is_judged_by_the_cpu_time_of_the_server() {
-        let limits = Limits { memory_mib: 1, threads: 1, livez_millis: None };
+        let limits = Limits { memory_mib: 1, threads: 1, livez_millis: None, other_millis: None };
         let mut cell = Measurements { cpu: Duration::from_secs(1), ..Measurements::default() };
         cell.responses.served = 1;
         cell.observed.health.latencies = vec![Duration::from_secs(9); 4];
@@ -62,5 +67,9 @@ mod tests {
 
         let with_latency = Limits { livez_millis: Some(100), ..limits };
         assert_eq!(with_latency.violations(&cell), ["health checks slow", "other user stalled"]);
+
+        cell.observed.neighbour.latencies = vec![Duration::from_secs(1); 4];
+        let for_writes = Limits { other_millis: Some(500), ..limits };
+        assert_eq!(for_writes.violations(&cell), ["other user slow"]);
     }
 }

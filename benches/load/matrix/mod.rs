@@ -4,6 +4,7 @@
 mod cell;
 mod limits;
 mod observer;
+mod sample;
 mod shape;
 mod trial;
 
@@ -16,21 +17,21 @@ use limits::Limits;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use shape::Shape;
+use shape::{Counts, Shape};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 use trial::Measurements;
 
-const HEADER: &str =
-    "verb   format        shape         clients served rejected  CPU ms   MiB threads livez ms other ms";
+const HEADER: &str = "verb           format        shape         clients served rejected  CPU ms   MiB threads livez ms other ms";
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = "The last two columns are the p99 of /livez/ping, and of another user's small writes.
 
 Examples:
   pintle-load matrix --pintle /usr/bin/pintle --sample 20
-  pintle-load matrix --verbs get,event --formats table --shapes columns --clients 200")]
+  pintle-load matrix --verbs get,event --formats table --shapes columns --clients 200
+  pintle-load matrix --shapes many-crds --crds 1000 --memory-mib 768 --seconds 60")]
 pub(crate) struct MatrixArgs {
     /// Verbs to try; all if not set
     #[arg(long, value_delimiter = ',')]
@@ -41,7 +42,7 @@ pub(crate) struct MatrixArgs {
     /// Shapes of objects to try; all if not set
     #[arg(long, value_delimiter = ',')]
     shapes: Vec<Shape>,
-    /// Numbers of clients to try. They are one user, and each has its own connection
+    /// Numbers of clients to try. Each has its own connection. They are one user, except in the shape many-users
     #[arg(long, value_name = "COUNTS", value_delimiter = ',', default_value = "1,200")]
     clients: Vec<NonZeroUsize>,
     /// Run only this number of the cells, which --seed chooses
@@ -53,6 +54,8 @@ pub(crate) struct MatrixArgs {
     /// Time after which a cell no longer waits for further responses
     #[arg(long, default_value_t = 3)]
     seconds: u16,
+    #[command(flatten)]
+    counts: Counts,
     #[command(flatten)]
     limits: Limits,
     /// Path of pintle
@@ -76,7 +79,7 @@ pub(crate) async fn run(args: &MatrixArgs) -> Result<(), Failure> {
     let mut failed = 0;
     for cell in &cells {
         let mut plane = ControlPlane::start(&args.deployment()).await?;
-        let measured = trial::run(*cell, &plane, Duration::from_secs(args.seconds.into())).await;
+        let measured = trial::run(*cell, args.counts, &plane, Duration::from_secs(args.seconds.into())).await;
 
         // The end of the server explains other errors.
         let (figures, faults) = match plane.check_running().map_err(Failure::from).and(measured) {

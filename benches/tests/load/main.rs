@@ -61,7 +61,6 @@ async fn all_types_of_load_count_their_requests() {
         }
     }
     assert_eq!(count(&run(&server, &format!("lease {few} --count 20")).await), 20);
-    assert_eq!(count(&run(&server, "definitions --count 3 --size 5000").await), 3);
 
     // CPU time, memory and plots.
     let plot = server.kubeconfig().with_file_name("plot.html");
@@ -72,6 +71,16 @@ async fn all_types_of_load_count_their_requests() {
     assert!(is_page(&plot));
     let pages = run(&server, "list --kind pod --count 50 --rounds 2 --limit 20").await;
     assert!(count(&pages) >= 2, "{pages:?}");
+    for encoding in ["json", "protobuf"] {
+        let list = format!("list --kind pod --rounds 2 --encoding {encoding}");
+        let plain = run(&server, &list).await;
+        let streamed = run(&server, &format!("{list} --streaming")).await;
+        // Events have the same objects as a list, and each has its type.
+        assert!(
+            count(&streamed) == 2 && streamed["bytes"].as_int() > plain["bytes"].as_int(),
+            "{streamed:?}"
+        );
+    }
 
     let arguments =
         "watch --all-watchers 6 --narrow-watchers 4 --connections 3 --objects 10 --rate 20 --seconds 2 --by";
@@ -86,6 +95,31 @@ async fn all_types_of_load_count_their_requests() {
     run(&server, "idle --watchers 20 --connections 2 --seconds 1").await;
 
     clean(&server).await;
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn generated_and_copied_crds_go_through_all_phases() {
+    let server = Server::start();
+    let directory = server.kubeconfig().with_file_name("published");
+    std::fs::create_dir(&directory).unwrap();
+    let crd = "kind: CustomResourceDefinition
+spec:
+  group: example.k8s.io
+  scope: Cluster
+  names: {plural: gates, kind: Gate}
+  versions:
+  - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, required: [spec]}}}";
+    std::fs::write(directory.join("gates.yaml"), crd).unwrap();
+
+    for source in ["--size 5000".to_owned(), format!("--from {}", directory.display())] {
+        let results = run(&server, &format!("definitions --count 3 {source}")).await;
+        let served = |phase: &str| -> u32 {
+            results.text_at(&["facts", phase]).split(' ').next().unwrap().parse().unwrap()
+        };
+        assert_eq!(["install", "create objects", "OpenAPI v2", "start informers"].map(served), [3, 3, 1, 3]);
+        assert!(served("OpenAPI v3") > 3, "{results:?}");
+    }
     server.stop().await;
 }
 
@@ -137,7 +171,7 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
     }
 
     run(&server, "create --clients 1 --namespaces 1 --count 3").await;
-    run(&server, "definitions --count 1 --size 2000").await;
+    run(&server, "definitions --count 1 --size 2000 --only-install").await;
     let cleaned = clean(&server).await;
     assert!(cleaned.stdout.contains("of 1 namespaces"), "{cleaned:#?}");
 
@@ -147,7 +181,7 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
     assert!(is_kept(get("/api/v1/namespaces/load-balancers").await));
     assert!(is_kept(get(&format!("{CRDS}/balancers.load.example.com")).await));
     assert!(!is_kept(get("/api/v1/namespaces/load-1").await));
-    assert!(!is_kept(get(&format!("{CRDS}/things0.load.example.com")).await));
+    assert!(!is_kept(get(&format!("{CRDS}/things0.set0.load.example.com")).await));
     assert!(get("/api/v1/namespaces/load-0/configmaps").await["items"].is_empty());
     server.stop().await;
 }
@@ -212,7 +246,28 @@ async fn matrix_passes_a_sample_and_fails_beyond_a_limit() {
             0,
             "all 2 cells have passed",
         ),
-        ("--sample=6 --seed=1 --clients=200 --seconds=1", 0, "all 6 cells have passed"),
+        (
+            "--sample=6 --seed=1 --clients=200 --seconds=1 \
+             --verbs=get,list,watch,event,create,update,patch,apply,delete,status,scale \
+             --shapes=built-in,large,many-values,late-defaults,aliases,columns,rules",
+            0,
+            "all 6 cells have passed",
+        ),
+        (
+            "--verbs=openapi-v2,openapi-v3 --formats=json --crds=3 --clients=20 --seconds=1",
+            0,
+            "all 2 cells have passed",
+        ),
+        (
+            "--verbs=list,streaming-list --formats=json --shapes=webhook --objects=100 --clients=20 --seconds=1",
+            0,
+            "all 2 cells have passed",
+        ),
+        (
+            "--verbs=create --formats=json --shapes=many-users --users=3 --clients=20 --seconds=1",
+            0,
+            "all 1 cells have passed",
+        ),
         ("--verbs=get --formats=json --shapes=rules --clients=1 --threads=1", 1, "FAILED: threads"),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));
