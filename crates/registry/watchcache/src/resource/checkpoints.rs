@@ -23,6 +23,9 @@ const NODE_BYTES_PER_CHANGE: usize = 1024;
 /// Bytes of map nodes per entry, estimated.
 const NODE_BYTES_PER_ENTRY: usize = 40;
 
+/// Bytes of the root node of a field's index, which a change of any value copies.
+const NODE_BYTES_PER_FIELD: usize = 2048;
+
 #[derive(Debug)]
 pub(crate) struct Checkpoints {
     checkpoints: VecDeque<Checkpoint>,
@@ -69,6 +72,7 @@ impl Checkpoints {
         let label_writes = labels.writes.saturating_sub(self.label_writes);
         let bytes = copied_bytes(self.changes, map.len())
             + copied_bytes(label_writes, labels.keys)
+            + map.fields().len() * NODE_BYTES_PER_FIELD
             + NODE_BYTES_PER_CHANGE;
 
         self.checkpoints.push_back(Checkpoint { revision, map: map.clone(), bytes });

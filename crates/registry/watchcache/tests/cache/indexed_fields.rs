@@ -7,6 +7,7 @@ use pintle_watchcache::{
 };
 use serde_json::json;
 use std::pin::pin;
+use std::time::Duration;
 
 use crate::fixture::{Fixture, config, drain, live, names, next_event, settle};
 
@@ -131,4 +132,19 @@ async fn values_of_indexed_fields_count_as_history() {
     assert!(fixture.cache.stats().ring_bytes >= before + 100_000);
     widgets.index_by(Vec::new()).await;
     assert_eq!(fixture.cache.stats().ring_bytes, before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn indexes_count_in_the_size_of_a_checkpoint() {
+    let fixture = Fixture::new().await;
+    let widgets = fixture.cache.resource(WIDGETS);
+    widgets.index_by(fields(&["zone", "node", "padding"])).await;
+    for node in ["a", "b"] {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        fixture.put(&key("ns/w"), widget(node, 0)).await;
+        settle(&widgets).await;
+    }
+
+    let stats = fixture.cache.stats();
+    assert!(stats.checkpoints == 1 && stats.checkpoint_bytes > 3 * 2000, "{stats:?}");
 }
