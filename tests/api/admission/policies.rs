@@ -171,3 +171,23 @@ async fn patch_without_room_in_the_memory_budget_gets_429_although_failures_are_
     assert!(cluster.error(429, "POST", CONFIG_MAPS, &named("a")).await.contains("need more memory"));
     assert_eq!(cluster.status("GET", &format!("{CONFIG_MAPS}/a"), "").await, 404);
 }
+
+#[tokio::test]
+async fn rules_without_room_in_the_memory_budget_get_429_for_objects_and_for_defaults() {
+    let mut cluster = start(&["--memory-limit-bytes=1"]).await;
+    let rule = json!({"rule": "self == 0 || [1, 2, 3, 4].map(i, lists.range(100000)).size() > 0"});
+    let crd = |default: u8| {
+        let size = json!({"type": "integer", "default": default, "x-kubernetes-validations": [rule]});
+        crd_with_schema("bans", "Cluster", "Ban", &json!({"type": "object", "properties": {"size": size}}))
+    };
+    let ban = |size: u8| json!({"apiVersion": "example.com/v1", "kind": "Ban", "metadata": {"name": "a"}, "size": size});
+    let bans = "/apis/example.com/v1/bans";
+
+    let mut messages = vec![cluster.error(429, "POST", &format!("{CRDS}?timeout=8s"), &crd(1)).await];
+    cluster.ok("POST", CRDS, &crd(0)).await;
+    messages.push(cluster.error(429, "POST", &format!("{bans}?timeout=8s"), &ban(1)).await);
+    cluster.ok("POST", bans, &ban(0)).await;
+    messages.push(cluster.error(429, "PATCH", &format!("{bans}/a?timeout=8s"), &json!({"size": 1})).await);
+
+    assert!(messages.iter().all(|message| message.contains("need more memory")), "{messages:?}");
+}

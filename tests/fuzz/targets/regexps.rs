@@ -2,6 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
+use pintle_meta::evaluation::Budget;
 use pintle_meta::regexp;
 
 const STEPS_MAX: u64 = 100_000;
@@ -12,7 +13,7 @@ fuzz_target!(|bytes: &[u8]| {
     let Ok(program) = regexp::compile(source) else { return };
 
     let mut steps = STEPS_MAX;
-    let Ok(is_match) = program.is_match(text, &mut steps) else { return };
-    let Ok(matches) = program.find_all(text, 10, &mut steps) else { return };
+    let Ok(is_match) = program.is_match(text, &mut steps, Budget::UNLIMITED) else { return };
+    let Ok(matches) = program.find_all(text, 10, &mut steps, Budget::UNLIMITED) else { return };
     assert_eq!(is_match, !matches.is_empty());
 });

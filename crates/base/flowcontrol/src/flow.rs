@@ -20,6 +20,8 @@ pub struct Flow {
     pub cpu: CpuAccount,
     /// CPU time of the flow on the request threads.
     pub(crate) thread_cpu: CpuAccount,
+    /// Its requests that wait for a place for a long evaluation.
+    pub(crate) place_queue: tokio::sync::Mutex<()>,
     /// Memory of the flow.
     pub memory: MemoryAccount,
     pub(crate) seats: SeatAccount,
@@ -36,6 +38,7 @@ impl Flow {
             is_exempt,
             cpu: CpuAccount::default(),
             thread_cpu: CpuAccount::default(),
+            place_queue: tokio::sync::Mutex::default(),
             memory: MemoryAccount::default(),
             seats: SeatAccount::default(),
             shares: AtomicU32::new(shares),

@@ -3,6 +3,7 @@
 use crate::documents::Choices;
 use pintle_cel::{DeclaredType, Environment, EvalError, Type, Val};
 use pintle_meta::Value;
+use pintle_meta::evaluation::Budget;
 use pintle_meta::value::parse;
 use pintle_schema::structural::Structural;
 use pintle_schema::validation_rules::declared_type;
@@ -308,7 +309,9 @@ pub fn check(text: &str) {
         Err(EvalError::CostLimit) => return,
         Err(error) => assert!(!error.to_string().is_empty(), "{text}"),
         // Some values have no form in JSON.
-        Ok(value) => assert!(value.to_json().is_ok() || !value.to_string().is_empty(), "{text}"),
+        Ok(value) => {
+            assert!(value.to_json(Budget::UNLIMITED).is_ok() || !value.to_string().is_empty(), "{text}")
+        }
     }
 
     if let Some(less) = cost.checked_sub(1) {

@@ -2,6 +2,7 @@
 
 use crate::documents::Choices;
 use crate::object::Kind;
+use pintle_meta::evaluation::Budget;
 use pintle_meta::{Map, Value};
 use pintle_schema::Struct;
 use pintle_schema::decode;
@@ -161,7 +162,7 @@ pub fn check(schema: &Value, object: &Value) {
         let old_value = old.map(|old| FieldValue::root(old, &ty));
         validate(&schema, &FieldValue::root(&object, &ty), old_value.as_ref(), scope, &mut errors);
         if let Some(rules) = &rules {
-            rules.validate(&object, old, &mut errors);
+            rules.validate(&object, old, Budget::UNLIMITED, &mut errors);
         }
         assert!(errors.iter().all(|error| !error.path.is_empty()));
         let is_unusable = |error: &str| error.contains("rule compile error");

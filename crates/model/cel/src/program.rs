@@ -7,6 +7,7 @@ use crate::eval::{EvalError, Evaluation, Variables};
 use crate::types::Type;
 use crate::value::Val;
 use pintle_meta::KubernetesVersion;
+use pintle_meta::evaluation::Budget;
 
 /// Highest cost of one evaluation.
 ///
@@ -121,18 +122,18 @@ impl Program {
         estimate::estimate(&self.checked, sizes, self.version)
     }
 
-    /// Evaluates the expression, and subtracts the cost from `budget`. If the evaluation takes far more work
-    /// than Kubernetes' costs assume, that work is subtracted instead.
+    /// Evaluates the expression with [`Budget::UNLIMITED`], and subtracts the cost from `cost_left`. If the evaluation takes
+    /// far more work than Kubernetes' costs assume, that work is subtracted instead.
     ///
     /// # Errors
-    /// If the expression fails, or the cost exceeds the budget or [`CALL_COST_MAX`].
+    /// If the expression fails, or the cost exceeds `cost_left` or [`CALL_COST_MAX`].
     pub fn evaluate<'a>(
         &'a self,
         variables: &dyn Variables<'a>,
-        budget: &mut u64,
+        cost_left: &mut u64,
     ) -> Result<Val<'a>, EvalError> {
-        let (result, usage) = self.evaluate_within(variables, *budget);
-        *budget = budget.saturating_sub(usage.spent());
+        let (result, usage) = self.evaluate_within(variables, *cost_left, Budget::UNLIMITED);
+        *cost_left = cost_left.saturating_sub(usage.spent());
         result
     }
 
@@ -141,8 +142,9 @@ impl Program {
         &'a self,
         variables: &dyn Variables<'a>,
         limit: u64,
+        budget: Budget<'a>,
     ) -> (Result<Val<'a>, EvalError>, Usage) {
-        Evaluation::run(self, variables, limit.min(CALL_COST_MAX))
+        Evaluation::run(self, variables, limit.min(CALL_COST_MAX), budget)
     }
 }
 

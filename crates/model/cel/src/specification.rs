@@ -10,6 +10,7 @@ use crate::parse::{self, Limits, Macros, ParseOptions};
 use crate::program::Program;
 use crate::types::Type;
 use crate::value::{Key, Map, Timestamp, Val};
+use pintle_meta::evaluation::Budget;
 use pintle_meta::time::Duration;
 use pintle_meta::value::parse as parse_json;
 use pintle_meta::{Str, Value, base64};
@@ -217,7 +218,7 @@ fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
         (Some(Val::Double(number)), Ok(Val::Double(other))) if number.is_nan() => other.is_nan(),
         (Some(expected), Ok(result)) => {
             let patterns = Patterns::default();
-            let context = Context::new(&patterns, crate::CALL_COST_MAX);
+            let context = Context::new(&patterns, crate::CALL_COST_MAX, Budget::UNLIMITED);
             let same_type = std::mem::discriminant(expected) == std::mem::discriminant(result);
             same_type && expected.equals(result, &context) == Ok(true)
         }

@@ -1,182 +1,208 @@
-//! Limits the threads and the memory for patterns, schemas and CEL. Users write those, and one evaluation can take seconds
-//! and a gigabyte.
+//! The budget for patterns, schemas and CEL. Users write those, and one evaluation can take seconds and a gigabyte.
 //!
-//! Nothing tells in advance what it will take. So each one begins, and asks for a place or for memory when it has grown.
+//! Nothing tells in advance what an evaluation will take. So it begins with an [`Allowance`], and asks for a place or for
+//! memory when it has grown. If it gets none, [`Budget::run`] returns the [`Shortage`] in place of its result.
 
-use std::cell::{Cell, RefCell};
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::cell::Cell;
+use std::fmt;
 
-/// Steps that need no place.
-const SHORT_STEPS: u64 = 2_000_000;
-/// Memory is reserved in multiples of this. The first needs no reservation, because the number of threads is bounded.
+/// Memory is reserved in multiples of this.
 const GRANULE: usize = 1 << 20;
 
-thread_local! {
-    static STEPS_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
-    static BYTES_LEFT: Cell<usize> = const { Cell::new(usize::MAX) };
-    /// `None` outside of [`LongEvaluations::run`].
-    static CURRENT: RefCell<Option<Running>> = const { RefCell::new(None) };
+/// What an evaluation may use without asking.
+#[derive(Clone, Copy, Debug)]
+pub struct Allowance {
+    /// Steps of a few nanoseconds each that need no place.
+    pub steps: u64,
+    /// Memory that needs no reservation. The number of threads bounds its sum.
+    pub bytes: usize,
 }
 
-/// Raises the memory that a request has for its values to a number of bytes. Returns false if there is no room.
-pub type ReserveMemory = Arc<dyn Fn(usize) -> bool + Send + Sync>;
-
-/// The places for long evaluations.
-#[derive(Clone, Debug)]
-pub struct LongEvaluations {
-    free: Arc<AtomicUsize>,
-}
-
-/// Why an evaluation was ended.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Shortage {
-    /// It became long while all places were taken.
-    Places,
-    /// There was no memory for its values.
-    Memory,
-}
-
-struct Running {
-    places: LongEvaluations,
-    has_place: bool,
-    reserve: ReserveMemory,
-    reserved_bytes: usize,
-}
-
-impl LongEvaluations {
-    /// Allows this many at once.
-    pub fn new(places: usize) -> LongEvaluations {
-        LongEvaluations { free: Arc::new(places.into()) }
+impl Default for Allowance {
+    fn default() -> Allowance {
+        Allowance { steps: 2_000_000, bytes: GRANULE }
     }
+}
 
-    /// Runs `work`, which keeps a place until it returns.
+/// What an evaluation asks for when it has used up its [`Allowance`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    /// One of the places for long evaluations. It allows any number of steps.
+    Place,
+    /// A reservation of this many bytes in all.
+    Memory(usize),
+}
+
+/// An evaluation has not got what it needs. That says nothing about the object, and the evaluation can be repeated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the server has no capacity for the evaluation")]
+pub struct Shortage(pub Need);
+
+/// The steps and the memory of one evaluation. Copies share them.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget<'a>(Option<&'a Account<'a>>);
+
+struct Account<'a> {
+    steps_left: Cell<u64>,
+    used_bytes: Cell<usize>,
+    reserved_bytes: Cell<usize>,
+    allowed_bytes: usize,
+    grant: &'a dyn Fn(Need) -> bool,
+    /// The first shortage. It is never cleared, and no step is allowed after it.
+    shortage: Cell<Option<Shortage>>,
+}
+
+impl Budget<'_> {
+    /// The budget for work that belongs to no request.
+    pub const UNLIMITED: Budget<'static> = Budget(None);
+
+    /// Runs `evaluate` with a new budget. `grant` acquires what it needs beyond `allowance`, and returns false if that is not
+    /// free. No other function makes a budget that can run short.
     ///
     /// # Errors
-    /// [`Shortage`]. The work is unwound, because a policy that ignores failures would take an error for consent.
-    pub fn run<T>(&self, reserve: ReserveMemory, work: impl FnOnce() -> T) -> Result<T, Shortage> {
-        let running = Running { places: self.clone(), has_place: false, reserve, reserved_bytes: 0 };
-        let outer = CURRENT.replace(Some(running));
-        let outer_steps = STEPS_LEFT.replace(SHORT_STEPS);
-        let outer_bytes = BYTES_LEFT.replace(GRANULE);
-        let outcome = catch_unwind(AssertUnwindSafe(work));
+    /// The first [`Shortage`], whatever `evaluate` has made of it. Many things absorb errors: `||` in CEL, `not` in a
+    /// schema, and `failurePolicy: Ignore`. None of them can turn a shortage into a verdict, because the result is dropped.
+    pub fn run<T>(
+        allowance: Allowance,
+        grant: &dyn Fn(Need) -> bool,
+        evaluate: impl FnOnce(Budget<'_>) -> T,
+    ) -> Result<T, Shortage> {
+        let account = Account {
+            steps_left: Cell::new(allowance.steps),
+            used_bytes: Cell::new(0),
+            reserved_bytes: Cell::new(0),
+            allowed_bytes: allowance.bytes,
+            grant,
+            shortage: Cell::new(None),
+        };
 
-        STEPS_LEFT.set(outer_steps);
-        BYTES_LEFT.set(outer_bytes);
-        if CURRENT.replace(outer).is_some_and(|ended| ended.has_place) {
-            self.free.fetch_add(1, Ordering::Relaxed);
+        let result = evaluate(Budget(Some(&account)));
+        match account.shortage.get() {
+            Some(shortage) => Err(shortage),
+            None => Ok(result),
         }
-        outcome.map_err(|payload| *payload.downcast().unwrap_or_else(|panic| resume_unwind(panic)))
+    }
+
+    /// Counts steps.
+    ///
+    /// # Errors
+    /// If they need a place and none is free, and after any earlier shortage.
+    #[inline]
+    pub fn spend(self, steps: u64) -> Result<(), Shortage> {
+        let Some(account) = self.0 else { return Ok(()) };
+        let Some(left) = account.steps_left.get().checked_sub(steps) else { return account.take_place() };
+        account.steps_left.set(left);
+        Ok(())
+    }
+
+    /// Counts the memory for new values.
+    ///
+    /// # Errors
+    /// If it needs a reservation and there is no room.
+    #[inline]
+    pub fn hold(self, bytes: usize) -> Result<(), Shortage> {
+        let Some(account) = self.0 else { return Ok(()) };
+        let used = account.used_bytes.get().saturating_add(bytes);
+        account.used_bytes.set(used);
+
+        let needed = used.saturating_sub(account.allowed_bytes);
+        if needed <= account.reserved_bytes.get() { Ok(()) } else { account.reserve(needed) }
+    }
+
+    /// Lets later values use memory that [`Budget::hold`] has counted.
+    #[inline]
+    pub fn release(self, bytes: usize) {
+        let Some(account) = self.0 else { return };
+        let used = account.used_bytes.get().checked_sub(bytes);
+        account.used_bytes.set(used.expect("only memory that is held is released"));
     }
 }
 
-/// Counts the steps of an evaluation. Within [`LongEvaluations::run`], it may not return.
-#[inline]
-pub fn count_steps(steps: u64) {
-    match STEPS_LEFT.get().checked_sub(steps) {
-        Some(left) => STEPS_LEFT.set(left),
-        None => take_place(),
+impl Account<'_> {
+    #[cold]
+    fn take_place(&self) -> Result<(), Shortage> {
+        self.require(Need::Place)?;
+        self.steps_left.set(u64::MAX);
+        Ok(())
     }
-}
 
-/// Counts the memory for new values. Within [`LongEvaluations::run`], it may not return.
-#[inline]
-pub fn count_bytes(bytes: usize) {
-    match BYTES_LEFT.get().checked_sub(bytes) {
-        Some(left) => BYTES_LEFT.set(left),
-        None => reserve_more(bytes - BYTES_LEFT.get()),
+    #[cold]
+    fn reserve(&self, bytes: usize) -> Result<(), Shortage> {
+        let bytes = bytes.checked_next_multiple_of(GRANULE).unwrap_or(usize::MAX);
+        self.require(Need::Memory(bytes))?;
+        self.reserved_bytes.set(bytes);
+        Ok(())
     }
-}
 
-/// Lets later values use memory that [`count_bytes`] has counted.
-#[inline]
-pub fn release_bytes(bytes: usize) {
-    BYTES_LEFT.set(BYTES_LEFT.get().saturating_add(bytes));
-}
-
-/// Runs `work`, and lets later values use all memory that it has counted. So ten policies in a row need the memory of one.
-/// The caller counts what it keeps of the result.
-pub fn with_temporary_values<T>(work: impl FnOnce() -> T) -> T {
-    let before = counted_bytes();
-    let result = work();
-    release_bytes(counted_bytes().saturating_sub(before));
-    result
-}
-
-fn counted_bytes() -> usize {
-    let reserved =
-        CURRENT.with_borrow(|running| running.as_ref().map_or(0, |running| running.reserved_bytes));
-    reserved.saturating_add(GRANULE).saturating_sub(BYTES_LEFT.get())
-}
-
-#[cold]
-fn take_place() {
-    STEPS_LEFT.set(u64::MAX);
-    require(Shortage::Places, |running| {
-        let free = &running.places.free;
-        if !running.has_place {
-            let taken = free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| free.checked_sub(1));
-            running.has_place = taken.is_ok();
+    fn require(&self, need: Need) -> Result<(), Shortage> {
+        if let Some(earlier) = self.shortage.get() {
+            return Err(earlier);
         }
-        running.has_place
-    });
+        if (self.grant)(need) {
+            return Ok(());
+        }
+
+        self.shortage.set(Some(Shortage(need)));
+        // Code that absorbs the error then stops at its next step.
+        self.steps_left.set(0);
+        Err(Shortage(need))
+    }
 }
 
-#[cold]
-fn reserve_more(missing: usize) {
-    let added = missing.checked_next_multiple_of(GRANULE).unwrap_or(usize::MAX);
-    BYTES_LEFT.set(added - missing);
-    require(Shortage::Memory, |running| {
-        running.reserved_bytes = running.reserved_bytes.saturating_add(added);
-        (running.reserve)(running.reserved_bytes)
-    });
-}
-
-/// Ends the current evaluation unless `acquire` succeeds.
-fn require(shortage: Shortage, acquire: impl FnOnce(&mut Running) -> bool) {
-    if !CURRENT.with_borrow_mut(|running| running.as_mut().is_none_or(acquire)) {
-        resume_unwind(Box::new(shortage));
+impl fmt::Debug for Account<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Account").field("shortage", &self.shortage).finish_non_exhaustive()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::regexp::Regexp;
-
-    fn search(length: usize) -> bool {
-        let text: String =
-            (0..length).map(|index| if (index * index).count_ones() % 2 == 0 { 'a' } else { 'b' }).collect();
-        Regexp::new("[ab]*a[ab]{999}c").is_match(&text).unwrap()
-    }
+    use crate::regexp::{self, SearchError};
 
     #[test]
-    fn temporary_values_share_their_memory_but_not_that_of_kept_values() {
+    fn released_memory_is_used_again_but_that_of_kept_values_is_not() {
         let run = |kept: usize| {
-            LongEvaluations::new(0).run(Arc::new(|bytes| bytes <= 4 * GRANULE), || {
+            let grant = |need| matches!(need, Need::Memory(bytes) if bytes <= 4 * GRANULE);
+            Budget::run(Allowance::default(), &grant, |budget| {
                 for _ in 0..10 {
-                    count_bytes(kept);
-                    with_temporary_values(|| count_bytes(3 * GRANULE));
+                    budget.hold(kept + 3 * GRANULE)?;
+                    budget.release(3 * GRANULE);
                 }
+                Ok::<(), Shortage>(())
             })
         };
-        assert_eq!(run(0), Ok(()));
-        assert_eq!(run(GRANULE / 2), Err(Shortage::Memory));
+        assert_eq!(run(0), Ok(Ok(())));
+        assert_eq!(run(GRANULE / 2), Err(Shortage(Need::Memory(5 * GRANULE))));
     }
 
     #[test]
-    fn only_long_evaluations_need_a_place_and_each_returns_it() {
-        let places = LongEvaluations::new(1);
-        for _ in 0..2 {
-            let others = places.run(Arc::new(|_| true), || {
-                search(5000);
-                [10, 5000].map(|length| places.run(Arc::new(|_| true), || search(length)))
-            });
-            assert_eq!(others, Ok([Ok(false), Err(Shortage::Places)]));
+    fn only_long_searches_need_a_place() {
+        let pattern = regexp::compile("[ab]*a[ab]{999}c").unwrap();
+        let search = |length: usize, has_place: bool| {
+            let letter =
+                |index: usize| if (index * index).count_ones().is_multiple_of(2) { 'a' } else { 'b' };
+            let text: String = (0..length).map(letter).collect();
+            let mut steps = u64::MAX;
+            Budget::run(Allowance::default(), &|_| has_place, |budget| {
+                let found = pattern.is_match(&text, &mut steps, budget);
+                assert_ne!(found, Err(SearchError::OutOfSteps));
+                found
+            })
+        };
+        assert_eq!(search(10, false), Ok(Ok(false)));
+        assert_eq!(search(5000, true), Ok(Ok(false)));
+        assert_eq!(search(5000, false), Err(Shortage(Need::Place)));
+    }
 
-            let panics = || places.run(Arc::new(|_| true), || assert!(search(5000), "on purpose"));
-            assert!(catch_unwind(panics).is_err());
-        }
+    #[test]
+    fn absorbed_shortage_stops_later_steps_and_replaces_the_result() {
+        let shortage = Shortage(Need::Memory(GRANULE));
+        let outcome = Budget::run(Allowance::default(), &|need| need == Need::Place, |budget| {
+            assert_eq!(budget.hold(2 * GRANULE), Err(shortage));
+            assert_eq!(budget.spend(1), Err(shortage));
+            "allowed"
+        });
+        assert_eq!(outcome, Err(shortage));
     }
 }

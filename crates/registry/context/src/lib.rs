@@ -1,9 +1,10 @@
 //! Context that the stages of a request share: request info, query, client connection, the warnings of its
-//! response, what they add to its audit events and metrics, and their times and spans.
+//! response, what they add to its audit events and metrics, their times and spans, and the limits of their evaluations.
 //!
 //! Nothing here knows which resources are served, or decides about a request.
 
 mod audit_context;
+mod evaluation;
 mod header_text;
 mod latency;
 mod metrics;
@@ -15,6 +16,7 @@ mod trace;
 mod warnings;
 
 pub use audit_context::{AuditAnnotations, AuditContent, AuditContext, remove_managed_fields};
+pub use evaluation::{EvaluationLimits, Evaluator};
 pub use header_text::header_text;
 pub use latency::RequestLatency;
 pub use metrics::{

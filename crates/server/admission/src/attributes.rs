@@ -2,7 +2,7 @@
 
 use super::Rejection;
 use pintle_config::FeatureGates;
-use pintle_context::{AuditAnnotations, ObjectRef, Tracer, Warnings};
+use pintle_context::{AuditAnnotations, Evaluator, ObjectRef, Tracer, Warnings};
 use pintle_identity::User;
 use pintle_meta::{GroupResource, Object, Status, Value, names};
 use pintle_resources::{Aggregation, Conversions, ResourceEndpoint, ServedResources};
@@ -122,6 +122,8 @@ pub struct AdmissionRequest<'a> {
     pub options: &'a dyn OperationOptions,
     /// End of the time that the request may take.
     pub deadline: Option<Instant>,
+    /// Runs the expressions of policies and webhooks.
+    pub evaluator: &'a Evaluator,
     /// Warnings of the response.
     pub warnings: &'a Warnings,
     /// Annotations of the audit events.

@@ -36,7 +36,9 @@ pub use events::EventTurn;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
 pub use slice::{check_slice, count_sent, yield_to_cohort, yield_while_busy};
-pub use threads::{NeedsThread, RequestThreads, ThreadsOfRequest, WorkPermit};
+pub use threads::{
+    EvaluationPlace, EvaluationPlaces, NeedsThread, RequestThreads, ThreadsOfRequest, WorkPermit,
+};
 
 use std::time::Duration;
 

@@ -113,7 +113,15 @@ impl CustomValidation {
 
         let schema = compiled.as_deref().and_then(CompiledSchema::structural);
         if let Some(schema) = schema {
-            validate_values(schema, object, old, scope, ctx.gates.min_compatibility_version(), errors);
+            validate_values(
+                schema,
+                object,
+                old,
+                scope,
+                ctx.gates.min_compatibility_version(),
+                ctx.budget,
+                errors,
+            );
         }
 
         if let Some(scale) = self.scale(object) {
@@ -136,7 +144,7 @@ impl CustomValidation {
                           errors to complete validation";
             errors.push(FieldError::invalid("<nil>", &Value::Null, detail));
         } else {
-            rules.validate(object, old, errors);
+            rules.validate(object, old, ctx.budget, errors);
         }
     }
 

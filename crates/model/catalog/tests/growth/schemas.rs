@@ -2,6 +2,7 @@
 
 use crate::cases::{Case, Work, document, each, resource};
 use pintle_cel::{Compatibility, Environment};
+use pintle_meta::evaluation::Budget;
 use pintle_meta::{Object, Value, regexp};
 use pintle_schema::structural::{self, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
@@ -144,7 +145,7 @@ fn rules_below_long_key(size: usize) -> Work {
     let object = Value::from([("k".repeat(500 * size).as_str(), empty_objects(size))]);
     Box::new(move || {
         let mut errors = ErrorList::new();
-        rules.validate(&object, None, &mut errors);
+        rules.validate(&object, None, Budget::UNLIMITED, &mut errors);
         assert!(errors.is_empty());
         object
     })

@@ -8,6 +8,7 @@ use crate::ast::{Element, Entry, ExprId, ExprKind, Literal};
 use crate::eval::{Context, EvalError, dispatch};
 use crate::program::CALL_COST_MAX;
 use crate::value::{Key, Map, Val};
+use pintle_meta::evaluation::Budget;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 const CONVERSIONS: [&str; 10] =
@@ -35,7 +36,7 @@ pub(crate) struct Set {
 impl Constants {
     pub(super) fn new(checked: &Checked) -> Constants {
         let mut constants = Constants::default();
-        let context = Context::new(&checked.patterns, CALL_COST_MAX);
+        let context = Context::new(&checked.patterns, CALL_COST_MAX, Budget::UNLIMITED);
 
         // Ids are in parse order, so the operands of an expression are folded before it.
         for id in checked.ast.ids() {

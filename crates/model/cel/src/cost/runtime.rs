@@ -3,8 +3,9 @@
 //! Upstream: interpreter.CostTracker, library.CostEstimator.CallCost
 
 use super::{AUTHORIZATION_CHECK, CHARACTER, PATTERN_CHARACTER, Range, functions, scale};
-use crate::eval::Context;
+use crate::eval::{Context, EvalError};
 use crate::value::{Extension, Val};
+use pintle_meta::evaluation::Shortage;
 
 /// Cost of a variable, or of another value whose field or element is read.
 pub(crate) const IDENT: u64 = 1;
@@ -18,8 +19,17 @@ pub(crate) const MAP: u64 = 30;
 pub(crate) const OBJECT: u64 = 40;
 
 /// Cost of a call that is known before it. `overload` is "" if the checker has found several.
-pub(crate) fn before(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context<'_>) -> u64 {
-    cost(function, overload, arguments, context).unwrap_or_default()
+pub(crate) fn before(
+    function: &str,
+    overload: &str,
+    arguments: &[Val<'_>],
+    context: &Context<'_>,
+) -> Result<u64, Shortage> {
+    match cost(function, overload, arguments) {
+        Cost::Known(cost) => Ok(cost),
+        Cost::OfTraversal => arguments.first().map_or(Ok(0), |value| traversal_cost(value, context)),
+        Cost::OfResult => Ok(0),
+    }
 }
 
 /// Cost of a call that depends on its result.
@@ -31,8 +41,16 @@ pub(crate) fn after(function: &str, overload: &str, result: &Val<'_>) -> u64 {
     }
 }
 
-/// `None` if the cost depends on the result.
-fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context<'_>) -> Option<u64> {
+/// What the sizes of its arguments tell about the cost of a call.
+enum Cost {
+    Known(u64),
+    /// It is that of reading all parts of the first argument.
+    OfTraversal,
+    /// It depends on the result.
+    OfResult,
+}
+
+fn cost(function: &str, overload: &str, arguments: &[Val<'_>]) -> Cost {
     let size = |index: usize| arguments.get(index).map_or(0, Val::size);
     let regex_cost = |text: u64, pattern: u64| {
         scale(text + 1, CHARACTER).saturating_mul(scale(pattern, PATTERN_CHARACTER))
@@ -46,7 +64,7 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
         (list.size().saturating_mul(list.size()) as f64 * factor) as u64 + 11
     };
 
-    Some(match overload {
+    Cost::Known(match overload {
         "list_sets_contains_list" | "list_sets_intersects_list" => 1 + size(0).saturating_mul(size(1)),
         "list_sets_equivalent_list" => 1 + size(0).saturating_mul(size(1)).saturating_mul(2),
         "lists_range" => match arguments {
@@ -60,7 +78,7 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
             _ => 11,
         },
         "list_distinct" => self_compare_cost(&arguments[0], 2.0),
-        "list_slice" | "list_reverse" => return None,
+        "list_slice" | "list_reverse" => return Cost::OfResult,
         _ if overload.ends_with("_sort") => self_compare_cost(&arguments[0], 2.0),
         _ if overload.ends_with("_sortByAssociatedKeys") => self_compare_cost(&arguments[1], 2.0),
         "starts_with_string" | "ends_with_string" | "string_to_bytes" | "bytes_to_string"
@@ -85,7 +103,7 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
             "check" => AUTHORIZATION_CHECK,
             "fieldSelector" | "labelSelector" => functions::selector_cost(Range::fixed(size(1))).max,
             "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" | "includes" => {
-                arguments.first().map_or(0, |value| traversal_cost(value, context))
+                return Cost::OfTraversal;
             }
             "url"
             | "lowerAscii"
@@ -102,7 +120,7 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
             | "semver"
             | "isSemver" => scale(size(0), CHARACTER),
             "replace" | "split" | "ip.isCanonical" => scale(size(0), 2.0 * CHARACTER),
-            "join" => return None,
+            "join" => return Cost::OfResult,
             "find" | "findAll" => regex_cost(size(0), size(1)),
             "containsIP" | "containsCIDR" => {
                 let mut cost = scale(size(0) * 2, CHARACTER);
@@ -128,25 +146,31 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
 /// Cost of reading a value with all of its parts. It is infinite if that takes too many steps.
 ///
 /// Upstream: library.traversalCost
-fn traversal_cost(value: &Val<'_>, context: &Context<'_>) -> u64 {
-    if context.work(1).is_err() {
-        return u64::MAX;
+fn traversal_cost(value: &Val<'_>, context: &Context<'_>) -> Result<u64, Shortage> {
+    match context.work(1) {
+        Ok(()) => {}
+        Err(EvalError::Shortage(shortage)) => return Err(shortage),
+        Err(_out_of_steps) => return Ok(u64::MAX),
     }
 
+    let mut cost: u64 = 0;
     match value {
-        Val::String(text) => (text.len() as f64 * CHARACTER) as u64,
-        Val::Bytes(bytes) => (bytes.len() as f64 * CHARACTER) as u64,
+        Val::String(text) => cost = (text.len() as f64 * CHARACTER) as u64,
+        Val::Bytes(bytes) => cost = (bytes.len() as f64 * CHARACTER) as u64,
         Val::List(list) => {
-            let items = list.iter().flatten().map(|item| traversal_cost(&item, context));
-            items.fold(0, u64::saturating_add)
+            for item in list.iter().flatten() {
+                cost = cost.saturating_add(traversal_cost(&item, context)?);
+            }
         }
         Val::Map(map) => {
-            let entry_cost = |key: crate::value::Key| {
-                let value = map.get(&key).ok().flatten().map_or(0, |value| traversal_cost(&value, context));
-                traversal_cost(&key.into(), context).saturating_add(value)
-            };
-            map.keys().map(entry_cost).fold(0, u64::saturating_add)
+            for key in map.keys() {
+                if let Ok(Some(value)) = map.get(&key) {
+                    cost = cost.saturating_add(traversal_cost(&value, context)?);
+                }
+                cost = cost.saturating_add(traversal_cost(&key.into(), context)?);
+            }
         }
-        _ => 1,
+        _ => cost = 1,
     }
+    Ok(cost)
 }

@@ -4,6 +4,7 @@ use super::Range;
 use crate::{
     CALL_COST_MAX, Compatibility, DeclaredKind, DeclaredObject, DeclaredType, Environment, ListKind, Program,
 };
+use pintle_meta::evaluation::Budget;
 use pintle_meta::{EffectiveVersion, KubernetesVersion};
 use std::sync::{Arc, LazyLock};
 
@@ -42,7 +43,8 @@ fn actual(text: &str) -> u64 {
     let object = pintle_meta::value::parse(OBJECT.as_bytes()).unwrap();
     let program = compile(text);
 
-    let (result, usage) = program.evaluate_within(&[("self", TYPE.read(&object).unwrap())], CALL_COST_MAX);
+    let (result, usage) =
+        program.evaluate_within(&[("self", TYPE.read(&object).unwrap())], CALL_COST_MAX, Budget::UNLIMITED);
     assert_eq!(result.unwrap().as_bool(), Some(true), "{text}");
     usage.cost
 }

@@ -69,13 +69,13 @@ impl<'a> Evaluation<'_, 'a> {
         self.context.read_texts(&values)?;
 
         // Before the call, because some functions are expensive.
-        self.charge(runtime::before(name, overload, &values, &self.context))?;
+        self.charge(runtime::before(name, overload, &values, &self.context)?)?;
         let result = match failure {
             Some(error) => Err(error),
             None => dispatch(name, overloads, &values, &self.context),
         };
         if let Ok(Val::String(text)) = &result {
-            self.context.allocate(text.len());
+            self.context.allocate(text.len())?;
         }
         self.charge(runtime::after(name, overload, result.as_ref().unwrap_or(&Val::Null)))?;
         result

@@ -79,7 +79,7 @@ impl<'a> Evaluation<'_, 'a> {
         let should_continue = matches!(self.expression(comprehension.condition)?, Val::Bool(true));
         if should_continue {
             match self.step(accumulator, comprehension.step) {
-                Err(EvalError::CostLimit) => return Err(EvalError::CostLimit),
+                Err(error) if error.stops_evaluation() => return Err(error),
                 // A later iteration can make the error irrelevant, as in `all` and `exists`.
                 Err(error) => self.locals[accumulator].1 = Err(error),
                 Ok(()) => {}

@@ -4,8 +4,8 @@
 use super::EvalError;
 use crate::check::Patterns;
 use crate::value::{Val, take_parsed_bytes};
-use pintle_meta::evaluation::{count_bytes, count_steps, release_bytes};
-use pintle_meta::regexp::{self, OutOfSteps};
+use pintle_meta::evaluation::Budget;
+use pintle_meta::regexp::{self, SearchError};
 use pintle_meta::{KubernetesVersion, Str};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -40,11 +40,13 @@ pub(crate) struct Context<'a> {
     steps_max: u64,
     /// Memory of the values that the evaluation has built, and may still use.
     built_bytes: Cell<usize>,
+    /// Unlike the steps above, it depends on the load of the server.
+    budget: Budget<'a>,
 }
 
 impl<'a> Context<'a> {
     /// Context with as many steps as count for at most `cost_limit`.
-    pub(crate) fn new(patterns: &'a Patterns, cost_limit: u64) -> Context<'a> {
+    pub(crate) fn new(patterns: &'a Patterns, cost_limit: u64, budget: Budget<'a>) -> Context<'a> {
         // Discards what this thread has parsed outside of this evaluation.
         take_parsed_bytes();
         let steps_max = cost_limit.saturating_add(1).saturating_mul(STEPS_PER_COST) - 1;
@@ -55,6 +57,7 @@ impl<'a> Context<'a> {
             steps: Cell::new(steps_max),
             steps_max,
             built_bytes: Cell::new(0),
+            budget,
         }
     }
 
@@ -71,7 +74,7 @@ impl<'a> Context<'a> {
     /// Counts steps, and those of the texts that were parsed since the last call.
     ///
     /// # Errors
-    /// [`EvalError::CostLimit`] if none are left.
+    /// [`EvalError::CostLimit`] if none are left, and [`EvalError::Shortage`].
     pub(crate) fn work(&self, steps: u64) -> Result<(), EvalError> {
         let steps = steps.saturating_add((take_parsed_bytes() / PARSED) as u64);
         let Some(left) = self.steps.get().checked_sub(steps) else {
@@ -80,20 +83,20 @@ impl<'a> Context<'a> {
         };
 
         self.steps.set(left);
-        count_steps(steps);
-        Ok(())
+        Ok(self.budget.spend(steps)?)
     }
 
     /// Counts the memory and the time for new values. A function calls this in advance if its result can be much larger
-    /// than its arguments. It adds no cost, so an expression never fails because of it.
-    pub(crate) fn allocate(&self, bytes: usize) {
-        count_steps((bytes / WRITTEN) as u64);
-        self.hold(bytes);
+    /// than its arguments. It adds no cost, so only a shortage is an error.
+    pub(crate) fn allocate(&self, bytes: usize) -> Result<(), EvalError> {
+        self.budget.spend((bytes / WRITTEN) as u64)?;
+        self.hold(bytes)
     }
 
-    fn hold(&self, bytes: usize) {
-        count_bytes(bytes);
+    fn hold(&self, bytes: usize) -> Result<(), EvalError> {
+        self.budget.hold(bytes)?;
         self.built_bytes.set(self.built_bytes.get() + bytes);
+        Ok(())
     }
 
     pub(super) fn built_bytes(&self) -> usize {
@@ -103,23 +106,23 @@ impl<'a> Context<'a> {
     /// Counts the result of a part of the expression, which began at `built_before` bytes. A result that contains no other
     /// values frees all that were built for it, as in `text.split(',').size()`.
     #[inline]
-    pub(super) fn count_result(&self, built_before: usize, result: &Val<'_>) {
+    pub(super) fn count_result(&self, built_before: usize, result: &Val<'_>) -> Result<(), EvalError> {
         let built = self.built_bytes.get() - built_before;
         let own = result.unshared_bytes();
         if own > built {
-            self.allocate(own - built);
+            self.allocate(own - built)?;
         } else if built > 0 && result.is_scalar() {
             let kept = result.bytes().min(built);
-            release_bytes(built - kept);
+            self.budget.release(built - kept);
             self.built_bytes.set(built_before + kept);
         }
+        Ok(())
     }
 
     /// Counts the steps and the memory to copy this number of values.
     pub(crate) fn copy(&self, values: usize) -> Result<(), EvalError> {
         self.work((values as u64).saturating_mul(COPY))?;
-        self.hold(values * size_of::<Val<'_>>());
-        Ok(())
+        self.hold(values * size_of::<Val<'_>>())
     }
 
     /// Counts the steps to read this number of bytes.
@@ -130,8 +133,7 @@ impl<'a> Context<'a> {
     /// Counts the steps and the memory to write this number of bytes.
     pub(crate) fn write(&self, bytes: usize) -> Result<(), EvalError> {
         self.work((bytes / WRITTEN) as u64)?;
-        self.hold(bytes);
-        Ok(())
+        self.hold(bytes)
     }
 
     /// Counts the steps to read the texts among the arguments of a function.
@@ -142,19 +144,22 @@ impl<'a> Context<'a> {
     /// Runs a search with a regular expression, and counts its steps.
     ///
     /// # Errors
-    /// If Go would not accept the expression, and [`EvalError::CostLimit`].
+    /// If Go would not accept the expression, [`EvalError::CostLimit`] and [`EvalError::Shortage`].
     pub(crate) fn search<T>(
         &self,
         pattern: &Str,
-        search: impl FnOnce(&regexp::Program, &mut u64) -> Result<T, OutOfSteps>,
+        search: impl FnOnce(&regexp::Program, &mut u64, Budget<'_>) -> Result<T, SearchError>,
     ) -> Result<T, EvalError> {
         let program = self.pattern(pattern)?;
 
         let allowed = self.steps.get().saturating_mul(SEARCHED);
         let mut left = allowed;
-        let found = search(&program, &mut left);
+        let found = search(&program, &mut left, self.budget);
         self.work((allowed - left).div_ceil(SEARCHED))?;
-        found.map_err(|OutOfSteps| EvalError::CostLimit)
+        found.map_err(|error| match error {
+            SearchError::OutOfSteps => EvalError::CostLimit,
+            SearchError::Shortage(shortage) => EvalError::Shortage(shortage),
+        })
     }
 
     fn pattern(&self, text: &Str) -> Result<Arc<regexp::Program>, EvalError> {

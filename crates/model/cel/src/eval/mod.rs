@@ -13,6 +13,7 @@ use crate::cost::runtime;
 use crate::messages::Message;
 use crate::program::{Program, Usage};
 use crate::value::{Key, Map, Val};
+use pintle_meta::evaluation::{Budget, Shortage};
 use pintle_meta::{KubernetesVersion, Str};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,8 +60,9 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         program: &'a Program,
         variables: &'v dyn Variables<'a>,
         limit: u64,
+        budget: Budget<'a>,
     ) -> (Evaluated<'a>, Usage) {
-        let mut context = Context::new(&program.checked.patterns, limit);
+        let mut context = Context::new(&program.checked.patterns, limit, budget);
         context.version = variables.version();
 
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
@@ -102,14 +104,14 @@ impl<'v, 'a> Evaluation<'v, 'a> {
             ExprKind::Object { type_name, fields } => self.object(type_name, fields),
             ExprKind::Comprehension(comprehension) => self.comprehension(comprehension),
         };
-        self.context.count_result(built_before, result.as_ref().unwrap_or(&Val::Null));
+        self.context.count_result(built_before, result.as_ref().unwrap_or(&Val::Null))?;
         result
     }
 
-    /// Result of an expression whose error does not end the evaluation. Only the cost limit does.
+    /// Result of an expression whose error does not end the evaluation. Only the cost limit and a shortage do.
     fn attempt(&mut self, id: ExprId) -> Result<Evaluated<'a>, EvalError> {
         match self.expression(id) {
-            Err(EvalError::CostLimit) => Err(EvalError::CostLimit),
+            Err(error) if error.stops_evaluation() => Err(error),
             result => Ok(result),
         }
     }
@@ -208,9 +210,17 @@ pub enum EvalError {
     /// The evaluation is too expensive and was stopped.
     #[error("operation cancelled: actual cost limit exceeded")]
     CostLimit,
+    /// The budget has run short. [`Budget::run`] then returns that, whatever the caller makes of this error.
+    #[error(transparent)]
+    Shortage(#[from] Shortage),
 }
 
 impl EvalError {
+    /// Whether no operator or loop may absorb the error.
+    pub(crate) fn stops_evaluation(&self) -> bool {
+        matches!(self, EvalError::CostLimit | EvalError::Shortage(_))
+    }
+
     /// Whether a function does not accept the types of its arguments, with or without their names in the message.
     pub fn is_no_overload(&self) -> bool {
         matches!(self, EvalError::NoOverload | EvalError::NoOverloadOf(_))

@@ -72,9 +72,9 @@ fn test_strings<'a>(values: &[Val<'a>], test: fn(&str, &str) -> bool) -> Evaluat
 
 fn matches<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
-        [Val::String(text), Val::String(pattern)] => {
-            context.search(pattern, |program, steps| program.is_match(text, steps)).map(Val::Bool)
-        }
+        [Val::String(text), Val::String(pattern)] => context
+            .search(pattern, |program, steps, budget| program.is_match(text, steps, budget))
+            .map(Val::Bool),
         _ => Err(EvalError::NoOverload),
     }
 }

@@ -113,7 +113,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("lists_range", "lists.range(int): list(int)", |context, values| match values {
             [Val::Int(count)] if *count > RANGE_MAX => Err(EvalError::new("the list is too long")),
             [Val::Int(count)] => {
-                context.allocate(usize::try_from(*count).unwrap_or_default() * size_of::<Val<'_>>());
+                context.allocate(usize::try_from(*count).unwrap_or_default() * size_of::<Val<'_>>())?;
                 Ok(Val::list((0..*count).map(Val::Int).collect()))
             }
             _ => Err(EvalError::NoOverload),

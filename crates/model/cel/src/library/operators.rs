@@ -42,7 +42,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("not_strictly_false", "@not_strictly_false(bool): bool", by_evaluator),
         ("equals", "_==_(T, T): bool", |context, values| equals(context, values).map(Val::Bool)),
         ("not_equals", "_!=_(T, T): bool", |context, values| match equals(context, values) {
-            Err(EvalError::CostLimit) => Err(EvalError::CostLimit),
+            Err(error) if error.stops_evaluation() => Err(error),
             // Values that cannot be compared are different.
             equal => Ok(Val::Bool(equal != Ok(true))),
         }),

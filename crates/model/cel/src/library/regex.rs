@@ -30,7 +30,7 @@ fn find_all<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     // A negative limit means no limit.
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
 
-    context.allocate(text.len() + limit.min(text.len()) * size_of::<&str>());
+    context.allocate(text.len() + limit.min(text.len()) * size_of::<&str>())?;
     let found = find(context, text, pattern, limit)?;
     context.copy(found.len())?;
     Ok(Val::list(found.into_iter().map(Val::string).collect()))
@@ -42,7 +42,8 @@ fn find<'t>(
     pattern: &Str,
     limit: usize,
 ) -> Result<Vec<&'t str>, EvalError> {
-    let found = context.search(pattern, |program, steps| program.find_all(text, limit, steps));
+    let found =
+        context.search(pattern, |program, steps, budget| program.find_all(text, limit, steps, budget));
     found.map_err(|error| match error {
         EvalError::Failed(message) => EvalError::new(format!("Illegal regex: {message}")),
         other => other,

@@ -142,7 +142,7 @@ fn split<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
 
     let count = text.splitn(limit, separator.as_str()).count();
-    context.allocate(text.len() + count * size_of::<(&str, Val<'_>)>());
+    context.allocate(text.len() + count * size_of::<(&str, Val<'_>)>())?;
 
     let parts: Vec<&str> = if limit == 0 {
         Vec::new()
@@ -200,7 +200,7 @@ fn join<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
             other => return Err(EvalError::new(format!("join: invalid input: {other}"))),
         }
         check_length(joined.len())?;
-        context.allocate(size_of::<Val<'_>>() + joined.len() - length_before);
+        context.allocate(size_of::<Val<'_>>() + joined.len() - length_before)?;
     }
     Ok(Val::string(joined))
 }

@@ -1,8 +1,7 @@
 //! Functions of Kubernetes' libraries, through whole expressions.
 
 use crate::{Environment, Val};
-use pintle_meta::evaluation::{LongEvaluations, Shortage};
-use std::sync::Arc;
+use pintle_meta::evaluation::{Allowance, Budget, Need, Shortage};
 
 #[track_caller]
 fn evaluate(text: &str) -> Result<String, String> {
@@ -227,6 +226,42 @@ fn checks_of_long_expressions_take_linear_time() {
     assert_eq!(evaluate(&format!("1 == 1{}", "&& 1 == 1".repeat(11_000))).unwrap(), "true");
 }
 
+fn evaluate_within(program: &crate::Program, budget: Budget<'_>) -> Result<String, crate::EvalError> {
+    let no_variables: [(&str, Val<'_>); 0] = [];
+    let (result, _usage) = program.evaluate_within(&no_variables, crate::CALL_COST_MAX, budget);
+    result.map(|value| value.to_string())
+}
+
+#[test]
+fn no_operator_or_loop_absorbs_a_shortage() {
+    let search = "'aaab'.matches('^a+' + 'b$')";
+    for text in [
+        format!("!{search} || true"),
+        format!("{search} && false"),
+        format!("[1, 2, 3].exists(i, i == 3 || !{search})"),
+        format!("[1, 2, 3].all(i, i < 3 && {search})"),
+        "[[1, 2].map(i, i)] != [[1, 2]]".to_owned(),
+        "'a,b'.split(',').map(part, part + part).isSorted()".to_owned(),
+    ] {
+        let program = Environment::kubernetes().compile(&text).unwrap();
+        let complete = evaluate_within(&program, Budget::UNLIMITED);
+        assert!(complete.is_ok(), "{text}");
+
+        let run = |steps: u64| {
+            let mut result = None;
+            let allowance = Allowance { steps, ..Allowance::default() };
+            let outcome = Budget::run(allowance, &|_| false, |budget| {
+                result = Some(evaluate_within(&program, budget));
+            });
+            let expected = outcome.map_or_else(|shortage| Err(shortage.into()), |()| complete.clone());
+            assert_eq!(result, Some(expected), "{text} with {steps} steps");
+            outcome
+        };
+        let shortages = (0..).take_while(|steps| run(*steps).is_err()).count();
+        assert!(shortages > 5, "{text}");
+    }
+}
+
 #[test]
 fn values_need_memory_while_they_are_kept_and_time_in_any_case() {
     let text = "a".repeat(10_000);
@@ -241,16 +276,22 @@ fn values_need_memory_while_they_are_kept_and_time_in_any_case() {
         "lists.range(1000)",
         &literal,
     ] {
-        let run = |places: usize, iteration: &str| {
+        let run = |has_place: bool, iteration: &str| {
             let expression = format!("['{text}'].all(text, lists.range(250).{iteration})");
-            LongEvaluations::new(places).run(Arc::new(|bytes| bytes <= 1 << 20), || evaluate(&expression))
+            let program = Environment::kubernetes().compile(&expression).unwrap();
+            let grant = |need| match need {
+                Need::Place => has_place,
+                Need::Memory(bytes) => bytes <= 1 << 20,
+            };
+            Budget::run(Allowance::default(), &grant, |budget| evaluate_within(&program, budget))
         };
-        assert_eq!(run(1, &format!("map(i, {built}).size() > 0")), Err(Shortage::Memory), "{built}");
+        let keeping = run(true, &format!("map(i, {built}).size() > 0"));
+        assert!(matches!(keeping, Err(Shortage(Need::Memory(_)))), "{built}");
 
         let dropping = format!("all(i, ({built}).size() > 0)");
-        assert!(run(1, &dropping).is_ok(), "{built}");
+        assert!(run(true, &dropping).is_ok(), "{built}");
         if built.contains("split") {
-            assert_eq!(run(0, &dropping), Err(Shortage::Places));
+            assert_eq!(run(false, &dropping), Err(Shortage(Need::Place)));
         }
     }
 }

@@ -24,7 +24,7 @@ pub(crate) use time::{NANOS_PER_SECOND, duration_text};
 
 use crate::eval::EvalError;
 use crate::types::Type;
-use pintle_meta::evaluation::{count_bytes, count_steps};
+use pintle_meta::evaluation::Budget;
 use pintle_meta::{Str, Value};
 use std::fmt::{self, Debug, Display, Write};
 use std::sync::Arc;
@@ -293,16 +293,16 @@ impl<'a> Val<'a> {
     /// Converts the value to JSON, as cel-go does with results.
     ///
     /// # Errors
-    /// If JSON has no form for the value, or it would be too large.
-    pub fn to_json(&self) -> Result<Value, EvalError> {
+    /// If JSON has no form for the value, it would be too large, or `budget` runs short.
+    pub fn to_json(&self, budget: Budget<'_>) -> Result<Value, EvalError> {
         let mut values_left = JSON_MAX;
-        self.to_limited_json(&mut values_left)
+        self.to_limited_json(&mut values_left, budget)
     }
 
-    fn to_limited_json(&self, left: &mut usize) -> Result<Value, EvalError> {
+    fn to_limited_json(&self, left: &mut usize, budget: Budget<'_>) -> Result<Value, EvalError> {
         *left = left.checked_sub(1).ok_or_else(|| EvalError::new("the result is too large"))?;
-        count_steps(JSON_VALUE_STEPS);
-        count_bytes(JSON_VALUE_BYTES + if let Val::Bytes(bytes) = self { 2 * bytes.len() } else { 0 });
+        budget.spend(JSON_VALUE_STEPS)?;
+        budget.hold(JSON_VALUE_BYTES + if let Val::Bytes(bytes) = self { 2 * bytes.len() } else { 0 })?;
 
         Ok(match self {
             Val::Null => Value::Null,
@@ -315,17 +315,17 @@ impl<'a> Val<'a> {
             Val::Duration(nanos) => Value::from(time::duration_text(*nanos)),
             Val::Timestamp(time) => Value::from(time.to_string()),
             Val::List(list) => {
-                list.iter().map(|item| item?.to_limited_json(left)).collect::<Result<Value, _>>()?
+                list.iter().map(|item| item?.to_limited_json(left, budget)).collect::<Result<Value, _>>()?
             }
             Val::Map(map) => {
                 let mut members = pintle_meta::value::Map::new();
                 for key in map.keys() {
-                    let value = map.get(&key)?.unwrap_or(Val::Null).to_limited_json(left)?;
+                    let value = map.get(&key)?.unwrap_or(Val::Null).to_limited_json(left, budget)?;
                     members.insert(Str::from(Val::from(key).to_string()), value);
                 }
                 Value::Map(members)
             }
-            Val::Optional(Some(value)) => value.to_limited_json(left)?,
+            Val::Optional(Some(value)) => value.to_limited_json(left, budget)?,
             Val::Optional(None) => Value::Null,
             Val::Type(_) | Val::Extension(_) => {
                 return Err(EvalError::new(format!(

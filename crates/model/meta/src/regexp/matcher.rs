@@ -7,7 +7,7 @@
 use super::class::is_word;
 use super::parse::{Assertion, Repetition};
 use super::{Operation, Program, unicode};
-use crate::evaluation::count_steps;
+use crate::evaluation::{Budget, Shortage};
 use std::cell::LazyCell;
 use std::collections::HashMap;
 use std::ops::Range;
@@ -28,28 +28,34 @@ const REMEMBER: usize = 8;
 /// Steps to remember transitions after which they are forgotten. It limits their memory to about 10 MB.
 const REMEMBERED_MAX: usize = 1_000_000;
 
-/// A search has used up its steps.
+/// Why a search has stopped without a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the search with a regular expression takes too many steps")]
-pub struct OutOfSteps;
+pub enum SearchError {
+    /// It has used up its steps, and would do so again.
+    #[error("the search with a regular expression takes too many steps")]
+    OutOfSteps,
+    /// Its budget has run short.
+    #[error(transparent)]
+    Shortage(#[from] Shortage),
+}
 
 impl Program {
-    /// Whether a part of `text` matches. Subtracts the steps, a few nanoseconds each, from `steps`.
+    /// Whether a part of `text` matches. Subtracts the steps, a few nanoseconds each, from `steps` and `budget`.
     ///
     /// # Errors
-    /// [`OutOfSteps`]; `steps` is 0 then.
-    pub fn is_match(&self, text: &str, steps: &mut u64) -> Result<bool, OutOfSteps> {
-        let mut matcher = Matcher::new(self, text, steps)?;
+    /// [`SearchError`]. After `OutOfSteps`, `steps` is 0.
+    pub fn is_match(&self, text: &str, steps: &mut u64, budget: Budget<'_>) -> Result<bool, SearchError> {
+        let mut matcher = Matcher::new(self, text, Steps { left: steps, budget })?;
         if text.len() >= LONG_TEXT {
             return matcher.search_remembering();
         }
         Ok(matcher.search(0, MatchKind::Any)?.is_some())
     }
 
-    /// The first `matches_max` matches that do not overlap. Subtracts the steps from `steps`.
+    /// The first `matches_max` matches that do not overlap. Subtracts the steps from `steps` and `budget`.
     ///
     /// # Errors
-    /// [`OutOfSteps`]; `steps` is 0 then.
+    /// [`SearchError`]. After `OutOfSteps`, `steps` is 0.
     ///
     /// Upstream: regexp.Regexp.allMatches
     pub fn find_all<'t>(
@@ -57,8 +63,9 @@ impl Program {
         text: &'t str,
         matches_max: usize,
         steps: &mut u64,
-    ) -> Result<Vec<&'t str>, OutOfSteps> {
-        let mut matcher = Matcher::new(self, text, steps)?;
+        budget: Budget<'_>,
+    ) -> Result<Vec<&'t str>, SearchError> {
+        let mut matcher = Matcher::new(self, text, Steps { left: steps, budget })?;
         let mut matches = Vec::new();
         let mut position = 0;
         let mut previous_end = None;
@@ -167,7 +174,7 @@ impl Before {
 struct Matcher<'a> {
     program: &'a Program,
     text: &'a str,
-    steps: &'a mut u64,
+    steps: Steps<'a>,
     /// Threads at the current position, the preferred one last.
     running: Vec<Thread>,
     /// Threads at the next position, the preferred one first.
@@ -179,8 +186,8 @@ struct Matcher<'a> {
 }
 
 impl<'a> Matcher<'a> {
-    fn new(program: &'a Program, text: &'a str, steps: &'a mut u64) -> Result<Matcher<'a>, OutOfSteps> {
-        spend(steps, program.states / STATES_PER_STEP)?;
+    fn new(program: &'a Program, text: &'a str, mut steps: Steps<'a>) -> Result<Matcher<'a>, SearchError> {
+        steps.spend(program.states / STATES_PER_STEP)?;
         Ok(Matcher {
             program,
             text,
@@ -193,7 +200,7 @@ impl<'a> Matcher<'a> {
     }
 
     /// Match that starts at `position` or later.
-    fn search(&mut self, mut position: usize, kind: MatchKind) -> Result<Option<Range<usize>>, OutOfSteps> {
+    fn search(&mut self, mut position: usize, kind: MatchKind) -> Result<Option<Range<usize>>, SearchError> {
         let start = self.program.start;
         let is_anchored = self.is_anchored();
         let mut found = None;
@@ -221,13 +228,13 @@ impl<'a> Matcher<'a> {
 
     /// Whether a part of the text matches. Threads only run for a character that their set has not read
     /// before, so `[a-f]{256}` takes no more steps in a long text than `a`.
-    fn search_remembering(&mut self) -> Result<bool, OutOfSteps> {
+    fn search_remembering(&mut self) -> Result<bool, SearchError> {
         let text = self.text;
         let mut transitions = Transitions::default();
         let mut current = transitions.index(&[]);
 
         for (position, character) in text.char_indices() {
-            spend(self.steps, LOOKUP)?;
+            self.steps.spend(LOOKUP)?;
             let transition = (current, Before::of(&text[..position]), character);
             if let Some(next) = transitions.next.get(&transition) {
                 current = *next;
@@ -242,7 +249,7 @@ impl<'a> Matcher<'a> {
             }
 
             let size = REMEMBER + self.waiting.len();
-            spend(self.steps, size)?;
+            self.steps.spend(size)?;
             transitions.size += size;
             if transitions.size > REMEMBERED_MAX {
                 transitions = Transitions::default();
@@ -261,7 +268,7 @@ impl<'a> Matcher<'a> {
         threads: &[State],
         position: usize,
         character: Option<char>,
-    ) -> Result<bool, OutOfSteps> {
+    ) -> Result<bool, SearchError> {
         self.waiting.clear();
         self.waiting.extend(threads.iter().map(|state| state.thread()));
         self.waiting.push(Thread { instruction: self.program.start, turns: 0, start: 0 });
@@ -276,7 +283,7 @@ impl<'a> Matcher<'a> {
 
     /// Runs the waiting threads until they have read `character`, which is at `position`. Returns the start
     /// of a match that ends there; threads with less priority than that match are dropped.
-    fn advance(&mut self, position: usize, character: Option<char>) -> Result<Option<usize>, OutOfSteps> {
+    fn advance(&mut self, position: usize, character: Option<char>) -> Result<Option<usize>, SearchError> {
         for at in self.changed.drain(..) {
             self.reached[at] = 0;
         }
@@ -286,7 +293,7 @@ impl<'a> Matcher<'a> {
         let program = self.program;
         let cases = LazyCell::new(|| character.map(unicode::cases).unwrap_or_default());
         while let Some(thread) = self.running.pop() {
-            spend(self.steps, 1)?;
+            self.steps.spend(1)?;
             let instruction = &program.instructions[thread.instruction];
             let is_new = self.reach(instruction.first_state + thread.turns as usize);
             if !is_new {
@@ -297,7 +304,7 @@ impl<'a> Matcher<'a> {
             match &instruction.operation {
                 Operation::Character(expected) if character == Some(*expected) => self.waiting.push(next),
                 Operation::Class(class) if character.is_some() => {
-                    spend(self.steps, class.tables())?;
+                    self.steps.spend(class.tables())?;
                     let cases = if class.ignores_case { cases.as_slice() } else { character.as_slice() };
                     if class.contains(cases) {
                         self.waiting.push(next);
@@ -365,12 +372,19 @@ impl<'a> Matcher<'a> {
     }
 }
 
-fn spend(left: &mut u64, steps: usize) -> Result<(), OutOfSteps> {
-    let Some(rest) = left.checked_sub(steps as u64) else {
-        *left = 0;
-        return Err(OutOfSteps);
-    };
-    *left = rest;
-    count_steps(steps as u64);
-    Ok(())
+/// The two limits of a search.
+struct Steps<'a> {
+    left: &'a mut u64,
+    budget: Budget<'a>,
+}
+
+impl Steps<'_> {
+    fn spend(&mut self, steps: usize) -> Result<(), SearchError> {
+        let Some(rest) = self.left.checked_sub(steps as u64) else {
+            *self.left = 0;
+            return Err(SearchError::OutOfSteps);
+        };
+        *self.left = rest;
+        Ok(self.budget.spend(steps as u64)?)
+    }
 }

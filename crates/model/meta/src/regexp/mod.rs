@@ -18,9 +18,10 @@ mod unicode;
 #[cfg(test)]
 mod tests;
 
-pub use matcher::OutOfSteps;
+pub use matcher::SearchError;
 
 use crate::Str;
+use crate::evaluation::Budget;
 use class::Class;
 use parse::{Assertion, Node, Repetition};
 use std::sync::OnceLock;
@@ -65,7 +66,7 @@ impl Regexp {
     /// [`RegexpError`] if Go would not accept the expression.
     pub fn is_match(&self, text: &str) -> Result<bool, &RegexpError> {
         let mut steps = u64::MAX;
-        Ok(self.program()?.is_match(text, &mut steps) == Ok(true))
+        Ok(self.program()?.is_match(text, &mut steps, Budget::UNLIMITED) == Ok(true))
     }
 }
 

@@ -90,7 +90,7 @@ fn errors_are_those_of_go() {
 }
 
 fn find_all<'t>(pattern: &str, text: &'t str) -> Vec<&'t str> {
-    compile(pattern).unwrap().find_all(text, usize::MAX, &mut 1_000_000).unwrap()
+    compile(pattern).unwrap().find_all(text, usize::MAX, &mut 1_000_000, Budget::UNLIMITED).unwrap()
 }
 
 #[test]
@@ -141,13 +141,19 @@ fn programs_are_no_larger_than_their_source() {
 fn searches_stop_without_steps() {
     let text = "a".repeat(10_000);
     let mut steps = 100_000;
-    assert_eq!(compile("^a+$").unwrap().is_match(&text, &mut steps), Ok(true));
+    assert_eq!(compile("^a+$").unwrap().is_match(&text, &mut steps, Budget::UNLIMITED), Ok(true));
     assert!((10_000..90_000).contains(&steps), "{steps}");
 
     // A thousand states for each character.
-    assert_eq!(compile("a{1000}b").unwrap().is_match(&text, &mut 100_000), Err(OutOfSteps));
+    assert_eq!(
+        compile("a{1000}b").unwrap().is_match(&text, &mut 100_000, Budget::UNLIMITED),
+        Err(SearchError::OutOfSteps)
+    );
     // Each search reads the rest of the text.
-    assert_eq!(compile("a.*b|a").unwrap().find_all(&text, usize::MAX, &mut 100_000), Err(OutOfSteps));
+    assert_eq!(
+        compile("a.*b|a").unwrap().find_all(&text, usize::MAX, &mut 100_000, Budget::UNLIMITED),
+        Err(SearchError::OutOfSteps)
+    );
 }
 
 #[test]
@@ -159,8 +165,8 @@ fn long_texts_take_a_few_steps_for_each_character() {
     ] {
         let program = compile(pattern).unwrap();
         let text = part.repeat(100_000 / part.len());
-        assert_eq!(program.is_match(&text, &mut 1_000_000), Ok(false), "{pattern}");
-        assert_eq!(program.is_match(&(text + end), &mut 1_000_000), Ok(true), "{pattern}");
+        assert_eq!(program.is_match(&text, &mut 1_000_000, Budget::UNLIMITED), Ok(false), "{pattern}");
+        assert_eq!(program.is_match(&(text + end), &mut 1_000_000, Budget::UNLIMITED), Ok(true), "{pattern}");
     }
 }
 
@@ -175,8 +181,12 @@ fn remembered_transitions_do_not_change_results() {
             starts.iter().flat_map(|start| ["", "a", "b", "é", " b\n"].map(|end| (start, end)))
         {
             let text = format!("{start}{end}");
-            let found = program.find_all(&text, 1, &mut 100_000_000).unwrap();
-            assert_eq!(program.is_match(&text, &mut 100_000_000), Ok(!found.is_empty()), "{pattern} {end:?}");
+            let found = program.find_all(&text, 1, &mut 100_000_000, Budget::UNLIMITED).unwrap();
+            assert_eq!(
+                program.is_match(&text, &mut 100_000_000, Budget::UNLIMITED),
+                Ok(!found.is_empty()),
+                "{pattern} {end:?}"
+            );
         }
     }
 }
@@ -200,7 +210,7 @@ fn random_expressions_match_as_in_the_regex_crate() {
         for length in 0..8 {
             let text = random(&["a", "a", "b", "É", "\n"], length);
             assert_eq!(
-                program.is_match(&text, &mut 1_000_000),
+                program.is_match(&text, &mut 1_000_000, Budget::UNLIMITED),
                 Ok(other.is_match(&text)),
                 "{pattern} {text:?}"
             );

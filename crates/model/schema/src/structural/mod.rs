@@ -31,6 +31,7 @@ pub use validate::{Checks, default_errors, validate_values};
 
 use crate::validation::{ErrorList, FieldValue};
 use pintle_meta::Value;
+use pintle_meta::evaluation::Budget;
 use smallvec::SmallVec;
 use std::fmt::Write;
 
@@ -60,7 +61,15 @@ pub fn validate(
 ) {
     let old = old.map(FieldValue::value);
 
-    validate_values(schema, object.value(), old, scope, pintle_meta::KubernetesVersion::NEWEST, errors);
+    validate_values(
+        schema,
+        object.value(),
+        old,
+        scope,
+        pintle_meta::KubernetesVersion::NEWEST,
+        Budget::UNLIMITED,
+        errors,
+    );
     if scope == Scope::Object {
         validate_embedded_metadata(schema, object.value(), errors);
     }

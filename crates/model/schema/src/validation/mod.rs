@@ -21,6 +21,7 @@ pub use field_value::FieldValue;
 
 use crate::FeatureGates;
 use object_meta::NameCheck;
+use pintle_meta::evaluation::Budget;
 use pintle_meta::value::{DEPTH_MAX, STORED_DEPTH_MAX};
 use pintle_meta::{FieldError, KubernetesVersion, Value, names};
 use std::fmt::Debug;
@@ -46,6 +47,8 @@ pub struct ValidationContext<'a> {
     pub namespaced: bool,
     /// Name rule of the resource.
     pub name_check: NameCheck,
+    /// Budget for the schema and the rules of a CRD. If it runs short, validation stops with an error.
+    pub budget: Budget<'a>,
 }
 
 /// A create without a user, at Unix time 0.
@@ -59,6 +62,7 @@ impl Default for ValidationContext<'_> {
             gates: FeatureGates::default(),
             namespaced: false,
             name_check: names::name_is_dns_subdomain,
+            budget: Budget::UNLIMITED,
         }
     }
 }

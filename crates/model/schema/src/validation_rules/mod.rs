@@ -13,7 +13,7 @@ mod validate;
 pub use compile::{CompiledRule, FieldPathError, compile, find_field, normalize_field_path};
 pub use declared_type::declared_type;
 pub use timer::{RuleTimer, RuleWork, set_rule_timer};
-pub use validate::{Budget, ValidationRules};
+pub use validate::{CostBudget, ValidationRules};
 
 #[cfg(test)]
 mod tests;

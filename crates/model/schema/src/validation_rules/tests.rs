@@ -1,8 +1,9 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests write JSON with `json!`")]
 
 use super::*;
-use crate::structural::Structural;
+use crate::structural::{Scope, Structural, validate_values};
 use crate::validation::ErrorList;
+use pintle_meta::evaluation::{Allowance, Budget};
 use pintle_meta::value::parse;
 use pintle_testkit::{json_text, quoted};
 use serde_json::json;
@@ -19,7 +20,7 @@ fn check(schema: &Arc<Structural>, object: &str, old: Option<&str>) -> (Vec<Stri
     let old = old.map(|old| parse(old.as_bytes()).unwrap());
 
     let mut errors = ErrorList::new();
-    rules.validate(&object, old.as_ref(), &mut errors);
+    rules.validate(&object, old.as_ref(), Budget::UNLIMITED, &mut errors);
     (errors.iter().map(ToString::to_string).collect(), errors.warnings().to_vec())
 }
 
@@ -248,7 +249,7 @@ fn duplicate_hides_an_item_before_1_37() {
 
         for (minor, is_equal) in [(36, true), (37, false)] {
             let mut errors = ErrorList::in_version(pintle_meta::KubernetesVersion::new(minor));
-            rules.validate(&new, Some(&old), &mut errors);
+            rules.validate(&new, Some(&old), Budget::UNLIMITED, &mut errors);
             assert_eq!(errors.is_empty(), is_equal, "{other} as 1.{minor}: {errors:?}");
         }
     }
@@ -315,6 +316,51 @@ fn texts_that_a_loop_parses_in_each_turn_count_as_steps() {
         }));
         let (errors, _) = check(&schema, &object, None);
         assert!(errors.concat().contains("call cost exceeds limit for rule"), "{condition}: {errors:?}");
+    }
+}
+
+/// Alternatives, ratcheting, `||` and the fallback of a message all drop errors.
+#[test]
+fn shortage_at_any_step_is_never_taken_for_a_verdict() {
+    let schema = schema(
+        r#"{"type":"object","properties":{
+            "not":{"type":"string","not":{"pattern":"^a+$"}},
+            "any":{"type":"string","anyOf":[{"pattern":"^b+$"},{"pattern":"^a+$"}]},
+            "one":{"type":"string","oneOf":[{"pattern":"^a"},{"pattern":"a$"}]},
+            "kept":{"type":"string","pattern":"^b+$","x-kubernetes-validations":[
+                {"rule":"!self.matches('^a+$') || true"},
+                {"rule":"self == 'b'","messageExpression":"self.split('').join('-')"}]}}}"#,
+    );
+    let rules = ValidationRules::compile(&schema).unwrap();
+    let object = parse(br#"{"any":"aaa","kept":"aaa","not":"aaa","one":"aaa"}"#).unwrap();
+    let validate = |old: Option<&pintle_meta::Value>, budget: Budget<'_>| {
+        let mut errors = ErrorList::new();
+        validate_values(&schema, &object, old, Scope::Object, errors.version(), budget, &mut errors);
+        rules.validate(&object, old, budget, &mut errors);
+        let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
+        (texts, errors.warnings().to_vec())
+    };
+
+    for old in [None, Some(&object)] {
+        let complete = validate(old, Budget::UNLIMITED);
+        assert_eq!(complete.0.is_empty(), old.is_some(), "only the update is valid: {complete:?}");
+
+        let is_short = |allowance: &Allowance| {
+            let mut found = Default::default();
+            let outcome = Budget::run(*allowance, &|_| false, |budget| found = validate(old, budget));
+            match outcome {
+                Ok(()) => assert_eq!(found, complete, "{allowance:?}"),
+                // The result is dropped, but must not look like that of a valid object either.
+                Err(shortage) => {
+                    assert!(format!("{found:?}").contains(&shortage.to_string()), "{allowance:?}")
+                }
+            }
+            outcome.is_err()
+        };
+        let few_steps = (0..).map(|steps| Allowance { steps, ..Allowance::default() });
+        assert!(few_steps.take_while(is_short).count() > 100);
+        let few_bytes = (0..).map(|bytes| Allowance { bytes, ..Allowance::default() });
+        assert!(few_bytes.take_while(is_short).count() > 10);
     }
 }
 

@@ -6,6 +6,7 @@ use super::timer::{RuleWork, timed};
 use crate::structural::{Changes, OldItems, PathStack, PathStep, SchemaType, Structural, push_member};
 use crate::validation::{ErrorList, error_size};
 use pintle_cel::{Compatibility, DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
+use pintle_meta::evaluation::Budget;
 use pintle_meta::field::{FieldErrorKind, go_quote};
 use pintle_meta::{FieldError, KubernetesVersion, Str, Value};
 use std::sync::Arc;
@@ -26,23 +27,23 @@ const BYTES_PER_STEP: usize = 16;
 
 /// What the rules of one object, or of all defaults of a schema, may still use.
 #[derive(Clone, Copy, Debug)]
-pub struct Budget {
+pub struct CostBudget {
     cost: u64,
     /// 0 after any limit has stopped the rules.
     steps: usize,
 }
 
-impl Default for Budget {
-    fn default() -> Budget {
-        Budget { cost: COST_MAX, steps: STEPS_MAX }
+impl Default for CostBudget {
+    fn default() -> CostBudget {
+        CostBudget { cost: COST_MAX, steps: STEPS_MAX }
     }
 }
 
-impl Budget {
+impl CostBudget {
     /// What is left after the more expensive one of two validations.
     #[must_use]
-    pub fn least(self, other: Budget) -> Budget {
-        Budget { cost: self.cost.min(other.cost), steps: self.steps.min(other.steps) }
+    pub fn least(self, other: CostBudget) -> CostBudget {
+        CostBudget { cost: self.cost.min(other.cost), steps: self.steps.min(other.steps) }
     }
 }
 
@@ -87,28 +88,37 @@ impl ValidationRules {
 
     /// Errors of the rules that an object breaks. With `old`, the object that an update replaces, rules about values
     /// that have not changed only add warnings.
-    pub fn validate<'a>(&'a self, object: &'a Value, old: Option<&'a Value>, errors: &mut ErrorList) {
-        timed(RuleWork::Evaluation, || self.validate_within(Budget::default(), object, old, errors));
+    pub fn validate<'a>(
+        &'a self,
+        object: &'a Value,
+        old: Option<&'a Value>,
+        budget: Budget<'a>,
+        errors: &mut ErrorList,
+    ) {
+        timed(RuleWork::Evaluation, || {
+            self.validate_within(CostBudget::default(), object, old, budget, errors)
+        });
     }
 
-    /// [`ValidationRules::validate`] with a budget that several values share. Returns the rest of it. No
+    /// [`ValidationRules::validate`] with a cost budget that several values share. Returns the rest of it. No
     /// rules are evaluated after one of the values has got the error of a limit.
     pub fn validate_within<'a>(
         &'a self,
-        budget: Budget,
+        left: CostBudget,
         object: &'a Value,
         old: Option<&'a Value>,
+        budget: Budget<'a>,
         errors: &mut ErrorList,
-    ) -> Budget {
-        if budget.steps == 0 {
-            return budget;
+    ) -> CostBudget {
+        if left.steps == 0 {
+            return left;
         }
 
-        let mut walk = Walk { budget, path: PathStack::default(), changes: Changes::default(), errors };
+        let mut walk = Walk { left, budget, path: PathStack::default(), changes: Changes::default(), errors };
         let current = old.map(|old| (&*self.schema, object, old));
         match walk.validate(self, object, old, Correlation { current, parent: None }) {
-            Ok(()) => walk.budget,
-            Err(Exhausted) => Budget { cost: 0, steps: 0 },
+            Ok(()) => walk.left,
+            Err(Exhausted) => CostBudget { cost: 0, steps: 0 },
         }
     }
 
@@ -231,8 +241,8 @@ struct Correlation<'a> {
 
 /// Why an expression has no value.
 enum Failure {
-    /// The budget of the object is used up.
-    Budget,
+    /// The cost budget of the object is used up.
+    OutOfCost,
     /// The expression has failed, or has exceeded the limit of one evaluation.
     Error(EvalError),
 }
@@ -241,7 +251,8 @@ enum Failure {
 struct Exhausted;
 
 struct Walk<'a, 'e> {
-    budget: Budget,
+    left: CostBudget,
+    budget: Budget<'a>,
     /// Path of the current value.
     path: PathStack<'a>,
     changes: Changes<'a>,
@@ -337,8 +348,8 @@ impl<'a> Walk<'a, '_> {
     }
 
     fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
-        self.budget.steps = self.budget.steps.saturating_sub(steps);
-        if self.budget.steps > 0 {
+        self.left.steps = self.left.steps.saturating_sub(steps);
+        if self.left.steps > 0 {
             return Ok(());
         }
 
@@ -384,7 +395,7 @@ impl<'a> Walk<'a, '_> {
             return Ok(());
         }
         let Some(ty) = &rules.ty else { return Ok(()) };
-        if self.budget.cost == 0 {
+        if self.left.cost == 0 {
             self.report_failure(rules, format!("validation {OUT_OF_BUDGET}"))?;
             return Err(Exhausted);
         }
@@ -420,7 +431,7 @@ impl<'a> Walk<'a, '_> {
             match self.evaluate(program, scope) {
                 Ok(Val::Bool(true)) => {}
                 Ok(_) => self.report_violation(rules, rule, value, &strict, correlation)?,
-                Err(Failure::Budget) => {
+                Err(Failure::OutOfCost) => {
                     self.report_failure(rules, format!("validation {OUT_OF_BUDGET}"))?;
                     return Err(Exhausted);
                 }
@@ -430,6 +441,10 @@ impl<'a> Walk<'a, '_> {
                          {name}"
                     );
                     self.report_failure(rules, detail)?;
+                    return Err(Exhausted);
+                }
+                Err(Failure::Error(EvalError::Shortage(shortage))) => {
+                    self.report_failure(rules, shortage.to_string())?;
                     return Err(Exhausted);
                 }
                 Err(Failure::Error(error)) if error.is_no_overload() => {
@@ -447,13 +462,13 @@ impl<'a> Walk<'a, '_> {
         Ok(())
     }
 
-    /// Evaluates an expression, and subtracts its cost from the budget.
+    /// Evaluates an expression, and subtracts its cost from the cost budget.
     fn evaluate(&mut self, program: &'a Program, scope: &Scope<'a>) -> Result<Val<'a>, Failure> {
-        let budget = self.budget.cost;
-        let (result, usage) = program.evaluate_within(scope, budget);
-        self.budget.cost = budget.saturating_sub(usage.spent());
+        let cost_left = self.left.cost;
+        let (result, usage) = program.evaluate_within(scope, cost_left, self.budget);
+        self.left.cost = cost_left.saturating_sub(usage.spent());
         match result {
-            Err(EvalError::CostLimit) if usage.spent() >= budget => Err(Failure::Budget),
+            Err(EvalError::CostLimit) if usage.spent() >= cost_left => Err(Failure::OutOfCost),
             result => result.map_err(Failure::Error),
         }
     }
@@ -509,7 +524,7 @@ impl<'a> Walk<'a, '_> {
         outcome
     }
 
-    /// Result of a message expression. `None` if it cannot be used, and an error text if the cost limit is reached.
+    /// Result of a message expression. `None` if it cannot be used, and an error text if a limit is reached.
     ///
     /// Upstream: schema/cel.evalMessageExpression
     fn eval_message_expression(
@@ -523,11 +538,12 @@ impl<'a> Walk<'a, '_> {
                 let is_usable = !text.is_empty() && text.len() <= MESSAGE_MAX && !text.contains('\n');
                 if is_usable { Ok(Some(text.to_owned())) } else { Ok(None) }
             }
-            Err(Failure::Budget) => Err(format!("messageExpression evaluation {OUT_OF_BUDGET}")),
+            Err(Failure::OutOfCost) => Err(format!("messageExpression evaluation {OUT_OF_BUDGET}")),
             Err(Failure::Error(EvalError::CostLimit)) => Err(format!(
                 "no further validation rules will be run due to call cost exceeds limit for messageExpression: {}",
                 go_quote(program.text())
             )),
+            Err(Failure::Error(EvalError::Shortage(shortage))) => Err(shortage.to_string()),
             _ => Ok(None),
         }
     }

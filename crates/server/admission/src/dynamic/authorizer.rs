@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 use pintle_auth::{Attributes, Decision};
 use pintle_cel::{self as cel, Authorizer, ResourceAttributes};
 use pintle_identity::{User, service_account};
-use pintle_meta::evaluation::with_temporary_values;
-use pintle_meta::{FieldSelector, LabelSelector};
+use pintle_meta::evaluation::Budget;
+use pintle_meta::{FieldSelector, LabelSelector, Status};
 use std::sync::{Arc, OnceLock};
 
 /// Checks of one request. Each is decided once.
@@ -61,11 +61,14 @@ impl AuthorizerChecks {
 impl AdmissionContext<'_> {
     /// Repeats `evaluate` until it has used no preliminary decision. The cost limits bound the number of
     /// checks.
-    pub(super) async fn with_decisions<T>(&self, evaluate: impl Fn() -> T) -> T {
+    ///
+    /// # Errors
+    /// 429 if the server has no capacity for the evaluation. No failure policy applies to that.
+    pub(super) async fn with_decisions<T>(&self, evaluate: impl Fn(Budget<'_>) -> T) -> Result<T, Status> {
         loop {
-            let outcome = with_temporary_values(&evaluate);
-            let Some(checks) = self.checks.0.get() else { return outcome };
-            let Some(check) = checks.lock().pending.take() else { return outcome };
+            let outcome = self.request.evaluator.run(&evaluate).await?;
+            let Some(checks) = self.checks.0.get() else { return Ok(outcome) };
+            let Some(check) = checks.lock().pending.take() else { return Ok(outcome) };
 
             let decision = Box::pin(self.decide(&check)).await;
             checks.lock().decided.push((check, decision));

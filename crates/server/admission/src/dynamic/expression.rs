@@ -7,8 +7,9 @@ use super::context::{AdmissionContext, VersionedAttributes};
 use super::metrics::{ConditionMetrics, ErrorType};
 use pintle_catalog::admission_expressions::{Compiler, Purpose, VARIABLE_PREFIX};
 use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Map, Program, ResourceAttributes, Val, Variables};
+use pintle_meta::evaluation::Budget;
 use pintle_meta::field::aggregate;
-use pintle_meta::{Str, Value};
+use pintle_meta::{Status, Str, Value};
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::sync::Arc;
@@ -73,10 +74,11 @@ pub(super) struct Inputs<'a> {
     pub(super) is_condition: bool,
 }
 
-/// Evaluation of several expressions, which share a budget and the values of variables.
+/// Evaluation of several expressions, which share a cost budget and the values of variables.
 pub(super) struct Evaluation<'a> {
     inputs: Inputs<'a>,
-    budget: u64,
+    cost_max: u64,
+    pub(super) budget: Budget<'a>,
     spent: Cell<u64>,
     /// The part of `spent` that kube-apiserver counts, too.
     cost: Cell<u64>,
@@ -149,9 +151,10 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    pub(super) fn evaluation(self, budget: u64) -> Evaluation<'a> {
+    pub(super) fn evaluation(self, cost_max: u64, budget: Budget<'a>) -> Evaluation<'a> {
         Evaluation {
             inputs: self,
+            cost_max,
             budget,
             spent: Cell::new(0),
             cost: Cell::new(0),
@@ -160,25 +163,25 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Whether all match conditions are true. One that is false outweighs others that fail. Each policy and
-    /// webhook begins with this.
+    /// Whether all match conditions are true, or else their errors. One that is false outweighs others that fail. Each
+    /// policy and webhook begins with this.
     ///
     /// # Errors
-    /// The errors of all conditions.
+    /// 429 if the server has no capacity for the conditions.
     pub(super) async fn meets(
         self,
         conditions: &[Expression],
         metrics: &ConditionMetrics,
-    ) -> Result<bool, ConditionsError> {
+    ) -> Result<Result<bool, ConditionsError>, Status> {
         self.context.is_out_of_steps.store(false, Ordering::Relaxed);
         if conditions.is_empty() {
-            return Ok(true);
+            return Ok(Ok(true));
         }
 
         let started = Instant::now();
-        let evaluate = || {
+        let evaluate = |budget: Budget<'_>| {
             let inputs = Inputs { namespace: &Value::Null, is_condition: true, ..self };
-            let evaluation = inputs.evaluation(CONDITIONS_BUDGET);
+            let evaluation = inputs.evaluation(CONDITIONS_BUDGET, budget);
             let mut errors = Vec::new();
             for condition in conditions {
                 match evaluation.run(condition)? {
@@ -190,9 +193,9 @@ impl<'a> Inputs<'a> {
             if errors.is_empty() { Ok(true) } else { Err(ConditionsError::Failed(errors)) }
         };
 
-        let outcome = self.context.with_decisions(evaluate).await;
+        let outcome = self.context.with_decisions(evaluate).await?;
         metrics.evaluated(self.context.request.attributes.operation.name(), &outcome, started.elapsed());
-        outcome
+        Ok(outcome)
     }
 }
 
@@ -208,7 +211,7 @@ impl<'a> Evaluation<'a> {
         };
 
         let value = self.evaluate(program);
-        if self.spent.get() > self.budget {
+        if self.spent.get() > self.cost_max {
             return Err(OutOfBudget);
         }
         Ok(value.map_err(|error| ExpressionError::Evaluate { text: program.text().to_owned(), error }))
@@ -225,17 +228,17 @@ impl<'a> Evaluation<'a> {
     }
 
     fn evaluate(&self, program: &'a Program) -> Result<Val<'a>, EvalError> {
-        if self.spent.get() > self.budget {
+        if self.spent.get() > self.cost_max {
             return Err(EvalError::CostLimit);
         }
-        let (value, usage) = program.evaluate_within(self, CALL_COST_MAX);
+        let (value, usage) = program.evaluate_within(self, CALL_COST_MAX, self.budget);
 
         // An expression that was stopped has cost more than its limit.
         let excess = if matches!(value, Err(EvalError::CostLimit)) { 1 } else { 0 };
         self.spent.set(self.spent.get() + usage.spent().min(CALL_COST_MAX) + excess);
         self.cost.set(self.cost.get() + usage.cost.min(CALL_COST_MAX) + excess);
 
-        let steps_exceed_budget = self.spent.get() > self.budget && self.cost.get() <= self.budget;
+        let steps_exceed_budget = self.spent.get() > self.cost_max && self.cost.get() <= self.cost_max;
         if usage.is_out_of_steps || steps_exceed_budget {
             self.inputs.context.is_out_of_steps.store(true, Ordering::Relaxed);
         }

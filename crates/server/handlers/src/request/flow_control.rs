@@ -5,21 +5,16 @@
 
 use super::{measure, receive};
 use crate::server::Server;
-use futures_util::FutureExt;
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use http_body::Body as _;
-use pintle_context::Received;
-use pintle_flowcontrol::memory::RequestMemory;
+use pintle_context::{EvaluationLimits, Evaluator, Received};
 use pintle_flowcontrol::priority::{Permit, Request, Schema, StreamedResponse};
 use pintle_flowcontrol::{Rejection, RequestUsage};
 use pintle_identity::{UNAUTHENTICATED, User};
-use pintle_meta::Status;
-use pintle_meta::evaluation::{LongEvaluations, ReserveMemory, Shortage};
+use pintle_meta::evaluation::Allowance;
 use pintle_transport::{LongRunning, Response, response};
-use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -85,28 +80,14 @@ fn join_heartbeat_round(server: &Server, received: &Received, user: &User) -> Op
     rounds.join(&received.client.last_heartbeat, Instant::now(), received.deadline?)
 }
 
-/// Rejects a request whose patterns or rules need a thread or memory that is not free. They run before anything is stored.
-pub(super) fn limit_evaluation(
-    places: LongEvaluations,
-    memory: Option<Arc<RequestMemory>>,
-    mut work: impl Future<Output = Result<Response, Status>> + Unpin,
-) -> impl Future<Output = Result<Response, Status>> {
-    let reserve: ReserveMemory =
-        Arc::new(move |bytes| memory.as_ref().is_none_or(|memory| memory.try_reserve_values(bytes).is_ok()));
-
-    poll_fn(move |context| {
-        places.run(Arc::clone(&reserve), || work.poll_unpin(context)).unwrap_or_else(|shortage| {
-            let message = match shortage {
-                Shortage::Places => {
-                    "too many requests with expensive patterns or rules are running; please try again later"
-                }
-                Shortage::Memory => {
-                    "the rules or policies for this object need more memory than the server has free; please try \
-                     again later, or with a smaller object"
-                }
-            };
-            Poll::Ready(Err(Status::too_many_requests(message, 1)))
-        })
+/// Gives budgets to the patterns and rules of a request. They wait for capacity as long as it would wait for a seat.
+pub(super) fn evaluator(server: &Server, received: &Received) -> Evaluator {
+    Evaluator::Limited(EvaluationLimits {
+        allowance: Allowance::default(),
+        places: server.flows.threads.evaluation_places().clone(),
+        usage: Arc::clone(&received.usage),
+        memory: received.body.memory().cloned(),
+        wait_deadline: wait_deadline(server, received),
     })
 }
 

@@ -250,10 +250,7 @@ async fn process(
 
     match usage.flow.get() {
         Some(flow) if needs_thread => {
-            let memory = acting.received.body.memory().cloned();
-            let work = Box::pin(handle(Arc::clone(&server), acting, warnings, permit));
-            let work =
-                usage.scope(flow_control::limit_evaluation(server.flows.evaluations.clone(), memory, work));
+            let work = usage.scope(Box::pin(handle(Arc::clone(&server), acting, warnings, permit)));
             threads.spawn(flow, &usage, work.in_current_span()).await
         }
         _ => {

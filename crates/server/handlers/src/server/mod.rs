@@ -22,7 +22,6 @@ use pintle_flowcontrol::cpu::{CpuScheduler, RequestThreads, WorkPermit};
 use pintle_flowcontrol::heartbeats::HeartbeatRounds;
 use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_flowcontrol::priority::{FlowControl, Mode};
-use pintle_meta::evaluation::LongEvaluations;
 use pintle_meta::value::STACK_SIZE;
 use pintle_meta::{GroupResource, Status, Value};
 use pintle_resources::{
@@ -197,7 +196,6 @@ pub struct Flows {
     pub cpu: CpuScheduler,
     /// Run the handlers of requests.
     pub threads: RequestThreads,
-    pub(crate) evaluations: LongEvaluations,
     /// Memory that requests and connections may take.
     pub memory: Arc<MemoryBudget>,
     /// What clients have cost in the last minutes.
@@ -220,7 +218,6 @@ impl Flows {
         Flows {
             priority: FlowControl::new(mode),
             cpu: CpuScheduler::for_current_runtime(),
-            evaluations: LongEvaluations::new(threads.long_evaluations_max()),
             threads,
             memory,
             accounts: Accounts::default(),

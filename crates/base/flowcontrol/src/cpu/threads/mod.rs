@@ -10,12 +10,14 @@
 mod long_polls;
 mod monitor;
 mod permit;
+mod places;
 mod request;
 mod runner;
 #[cfg(test)]
 mod tests;
 
 pub use permit::{NeedsThread, ThreadsOfRequest, WorkPermit};
+pub use places::{EvaluationPlace, EvaluationPlaces};
 
 use super::queue::{FairQueue, QueueSummary};
 use crate::memory::MemoryBudget;
@@ -31,6 +33,8 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Expected time of a batch. A longer one makes larger cohorts, and lets the requests of other flows wait longer.
 const BATCH_TIME: Duration = Duration::from_millis(4);
+/// Places for long evaluations, for each worker. They are more than the threads that one flow can get.
+const PLACES_PER_WORKER: usize = 5;
 
 /// The request threads of one server. They start when they are needed, and end when they have been idle for a while.
 #[derive(Clone, Debug)]
@@ -43,6 +47,7 @@ struct Shared {
     active_max: usize,
     stack_size: usize,
     budget: Arc<MemoryBudget>,
+    places: EvaluationPlaces,
     summary: QueueSummary,
     /// A copy of the number of long polls, which needs no lock.
     long_polls: AtomicUsize,
@@ -94,6 +99,7 @@ impl RequestThreads {
             active_max,
             stack_size,
             budget,
+            places: EvaluationPlaces::new(PLACES_PER_WORKER * active_max),
             summary,
             long_polls,
             state,
@@ -106,9 +112,9 @@ impl RequestThreads {
         self.0.runtime.runtime_flavor() == RuntimeFlavor::MultiThread
     }
 
-    /// How many threads may compute for seconds. It is more than one flow can get, and leaves some for all other work.
-    pub fn long_evaluations_max(&self) -> usize {
-        (long_polls::THREADS_PER_WORKER / 2 + 1) * self.0.active_max
+    /// The places for evaluations that keep a thread for long.
+    pub fn evaluation_places(&self) -> &EvaluationPlaces {
+        &self.0.places
     }
 
     /// Starts `work` in the turns of `flow`. The result has its output, or continues its panic. Dropping the result

@@ -39,7 +39,7 @@ impl Validation for CustomResourceDefinition {
         };
         errors.extend(object_meta::validate(value, false, name_check, errors.version()));
 
-        spec::validate_spec(&spec, &Options::new(&compatibility(ctx.gates, None)), errors);
+        spec::validate_spec(&spec, &Options::new(&compatibility(ctx.gates, None), ctx.budget), errors);
         validate_status(object, errors);
         validate_stored_versions(object, errors);
         validate_api_approval(object, None, errors);
@@ -65,11 +65,19 @@ impl Validation for CustomResourceDefinition {
         let new_spec = object.get("spec");
         let old_spec = old.get("spec");
         let compatibility = compatibility(ctx.gates, Some(old_spec.value()));
-        spec::validate_spec(&new_spec, &Options::strict_for_update(old, &compatibility), &mut spec_errors);
+        spec::validate_spec(
+            &new_spec,
+            &Options::strict_for_update(old, &compatibility, ctx.budget),
+            &mut spec_errors,
+        );
         if !spec_errors.is_empty() {
             // Finding the errors that the old CRD may keep takes as long as validation, so it is done only on failure.
             spec_errors = ErrorList::in_version(errors.version());
-            spec::validate_spec(&new_spec, &Options::for_update(old, &compatibility), &mut spec_errors);
+            spec::validate_spec(
+                &new_spec,
+                &Options::for_update(old, &compatibility, ctx.budget),
+                &mut spec_errors,
+            );
         }
         errors.extend(spec_errors);
 

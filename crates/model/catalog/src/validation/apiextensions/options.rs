@@ -6,6 +6,7 @@ use super::{schema, spec};
 use crate::validation::apiextensions::schema::keywords;
 use pintle_cel::Compatibility;
 use pintle_meta::Value;
+use pintle_meta::evaluation::Budget;
 use pintle_schema::structural::SchemaType;
 use pintle_schema::validation::FieldValue;
 
@@ -33,11 +34,13 @@ pub(super) struct Options<'a> {
     pub(super) old_spec: Option<&'a Value>,
     /// What the expressions of rules can use.
     pub(super) compatibility: &'a Compatibility,
+    /// Budget for the validation of defaults.
+    pub(super) budget: Budget<'a>,
 }
 
 impl<'a> Options<'a> {
     /// Rules for a new CRD.
-    pub(super) fn new(compatibility: &'a Compatibility) -> Options<'a> {
+    pub(super) fn new(compatibility: &'a Compatibility, budget: Budget<'a>) -> Options<'a> {
         Options {
             requires_schemas: true,
             requires_known_types: true,
@@ -49,18 +52,23 @@ impl<'a> Options<'a> {
             allows_invalid_ca_bundle: true,
             old_spec: None,
             compatibility,
+            budget,
         }
     }
 
     /// Rules for an update of `old`, without exceptions for its schemas.
-    pub(super) fn strict_for_update(old: &FieldValue<'a>, compatibility: &'a Compatibility) -> Options<'a> {
+    pub(super) fn strict_for_update(
+        old: &FieldValue<'a>,
+        compatibility: &'a Compatibility,
+        budget: Budget<'a>,
+    ) -> Options<'a> {
         let spec = old.value().get("spec");
         let conversion = spec.and_then(|spec| spec.get("conversion"));
         Options {
             requires_known_reviews: spec::has_known_review_or_none(conversion),
             allows_invalid_ca_bundle: !is_established(old) || spec::has_invalid_ca_bundle(conversion),
             old_spec: spec,
-            ..Options::new(compatibility)
+            ..Options::new(compatibility, budget)
         }
     }
 
@@ -89,7 +97,11 @@ impl<'a> Options<'a> {
     /// See upstream: apiextensions.requireOpenAPISchema, apiextensions.requireValidPropertyType
     /// See upstream: apiextensions.requireStructuralSchema, apiextensions.requirePrunedDefaults
     /// See upstream: apiextensions.requireAtomicSetType, apiextensions.requireMapListKeysMapSetValidation
-    pub(super) fn for_update(old: &FieldValue<'a>, compatibility: &'a Compatibility) -> Options<'a> {
+    pub(super) fn for_update(
+        old: &FieldValue<'a>,
+        compatibility: &'a Compatibility,
+        budget: Budget<'a>,
+    ) -> Options<'a> {
         let spec = old.value().get("spec").unwrap_or(&Value::Null);
         let schemas = || schema::of_spec(spec);
         let any_schema = |predicate: &dyn Fn(&Value) -> bool| {
@@ -107,7 +119,7 @@ impl<'a> Options<'a> {
             requires_pruned_defaults: !schemas().any(schema::has_unpruned_defaults),
             requires_atomic_set_items: !any_schema(&keywords::has_non_atomic_set_type),
             requires_list_keys: !any_schema(&keywords::has_invalid_map_list_keys),
-            ..Options::strict_for_update(old, compatibility)
+            ..Options::strict_for_update(old, compatibility, budget)
         }
     }
 }

@@ -12,7 +12,7 @@ use super::defaults::{TooManyDefaults, too_many_defaults};
 use super::format::Format;
 use super::schema::{Constraints, SchemaType, Structural};
 use crate::validation::{ErrorList, FieldValue, error_size};
-use pintle_meta::evaluation::count_steps;
+use pintle_meta::evaluation::{Budget, Shortage};
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, KubernetesVersion, UngatedChange, Value};
 use std::collections::HashSet;
@@ -41,20 +41,22 @@ pub fn validate_values(
     old: Option<&Value>,
     scope: Scope,
     min_compatibility: KubernetesVersion,
+    budget: Budget<'_>,
     errors: &mut ErrorList,
 ) {
+    let purpose = Purpose::Object { min_compatibility };
     match scope {
         // Decoding cannot report this error.
         Scope::Object if too_many_defaults(schema, object) => {
             errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", TooManyDefaults.to_string()));
         }
-        Scope::Object => run(schema, object, old, &String::new, None, min_compatibility, errors),
+        Scope::Object => run(schema, object, old, &String::new, purpose, budget, errors),
         Scope::Status => {
             let (Some(status), Some(schema)) = (object.get("status"), schema.property("status")) else {
                 return;
             };
             let old_status = old.and_then(|old| old.get("status"));
-            run(schema, status, old_status, &|| "status".to_owned(), None, min_compatibility, errors);
+            run(schema, status, old_status, &|| "status".to_owned(), purpose, budget, errors);
         }
     }
 }
@@ -76,11 +78,20 @@ pub fn default_errors(
     schema: &Structural,
     field: &FieldValue<'_>,
     checks: &mut Checks,
+    budget: Budget<'_>,
     errors: &mut ErrorList,
 ) {
     if checks.0 > 0 {
-        run(schema, &schema.default, None, &|| field.path(), Some(checks), KubernetesVersion::NEWEST, errors);
+        run(schema, &schema.default, None, &|| field.path(), Purpose::Default(checks), budget, errors);
     }
+}
+
+/// What a validated value is.
+enum Purpose<'a> {
+    /// An object, or its status.
+    Object { min_compatibility: KubernetesVersion },
+    /// A default, with the checks that all defaults of its CRD share.
+    Default(&'a mut Checks),
 }
 
 fn run(
@@ -88,16 +99,22 @@ fn run(
     value: &Value,
     old: Option<&Value>,
     prefix: &dyn Fn() -> String,
-    shared_checks: Option<&mut Checks>,
-    min_compatibility: KubernetesVersion,
+    purpose: Purpose<'_>,
+    budget: Budget<'_>,
     errors: &mut ErrorList,
 ) {
+    let (shared_checks, min_compatibility) = match purpose {
+        Purpose::Object { min_compatibility } => (None, min_compatibility),
+        Purpose::Default(checks) => (Some(checks), KubernetesVersion::NEWEST),
+    };
     let mut validator = Validator {
         prefix,
         of_default: shared_checks.is_some(),
         min_compatibility,
         checks_ranges: UngatedChange::NumbersHaveRangeOfFormat.applies(errors.version()),
         checks_left: shared_checks.as_ref().map_or(CHECKS_MAX, |checks| checks.0),
+        budget,
+        shortage: None,
         bytes_left: ERROR_BYTES_MAX,
         changes: Changes::default(),
     };
@@ -108,8 +125,12 @@ fn run(
 
     let root_path = || Path::Root.below(&prefix());
     if validator.checks_left == 0 {
-        let detail =
-            format!("validation stopped after {CHECKS_MAX} checks; use a smaller object or a simpler schema");
+        let detail = match validator.shortage {
+            Some(shortage) => shortage.to_string(),
+            None => format!(
+                "validation stopped after {CHECKS_MAX} checks; use a smaller object or a simpler schema"
+            ),
+        };
         errors.push(FieldError::new(FieldErrorKind::Internal, root_path(), detail));
         return;
     }
@@ -134,6 +155,9 @@ struct Validator<'a> {
     checks_ranges: bool,
     /// 0 after validation has stopped.
     checks_left: u64,
+    budget: Budget<'a>,
+    /// Set if that is why validation has stopped.
+    shortage: Option<Shortage>,
     bytes_left: usize,
     changes: Changes<'a>,
 }
@@ -214,11 +238,19 @@ impl<'a> Validator<'a> {
         outcome
     }
 
-    /// Counts checks; false if there were too many.
+    /// Counts checks; false if validation has stopped.
     fn count(&mut self, checks: u64) -> bool {
-        count_steps(checks.saturating_mul(scalars::STEPS_PER_CHECK));
+        if let Err(shortage) = self.budget.spend(checks.saturating_mul(scalars::STEPS_PER_CHECK)) {
+            self.stop(shortage);
+        }
         self.checks_left = self.checks_left.saturating_sub(checks);
         self.checks_left > 0
+    }
+
+    /// The outcome no longer counts after this, so no alternative and no ratcheting can hide the shortage.
+    fn stop(&mut self, shortage: Shortage) {
+        self.shortage = Some(shortage);
+        self.checks_left = 0;
     }
 
     fn has_stopped(&self) -> bool {

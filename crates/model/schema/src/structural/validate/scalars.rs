@@ -2,7 +2,7 @@
 
 use super::{Constraints, FieldErrorKind, Format, Outcome, Path, SchemaType, Structural, Validator};
 use pintle_meta::field::{go_float, go_quote};
-use pintle_meta::regexp::Program;
+use pintle_meta::regexp::{Program, SearchError};
 use pintle_meta::value::to_json;
 use pintle_meta::{FieldError, Value};
 use std::cmp::Ordering;
@@ -124,13 +124,20 @@ impl<'a> Validator<'a> {
         }
     }
 
-    /// Whether a pattern matches. False if the search uses up the checks, which fails the whole validation.
+    /// Whether a pattern matches. False if the search uses up the checks or the budget, which fails the whole validation.
     fn is_match(&mut self, pattern: &Program, text: &str) -> bool {
         let steps = self.checks_left * STEPS_PER_CHECK;
         let mut steps_left = steps;
-        let found = pattern.is_match(text, &mut steps_left);
+        let found = pattern.is_match(text, &mut steps_left, self.budget);
         self.count((steps - steps_left) / STEPS_PER_CHECK);
-        found == Ok(true)
+        match found {
+            Ok(is_match) => is_match,
+            Err(SearchError::OutOfSteps) => false,
+            Err(SearchError::Shortage(shortage)) => {
+                self.stop(shortage);
+                false
+            }
+        }
     }
 
     /// Upstream: validation/validate.basicCommonValidator.Validate

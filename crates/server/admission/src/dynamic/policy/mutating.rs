@@ -13,7 +13,7 @@ use crate::dynamic::metrics::{ErrorType, mutating_policy_checked};
 use pintle_catalog::admission_expressions::Purpose;
 use pintle_cel::{EvalError, Key, Val};
 use pintle_context::{Step, Verdict};
-use pintle_meta::evaluation::{count_bytes, count_steps, release_bytes};
+use pintle_meta::evaluation::{Budget, Shortage};
 use pintle_meta::status::Cause;
 use pintle_meta::{Map, Object, Reason, Status, Str, Value};
 use pintle_resources::work_size;
@@ -107,7 +107,7 @@ async fn run(
     };
 
     let inputs = invocation.inputs(context, &versioned)?;
-    match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
+    match inputs.meets(&policy.conditions, &policy.condition_metrics).await? {
         Ok(true) => {}
         Ok(false) => return Ok(false),
         Err(error) => {
@@ -121,21 +121,25 @@ async fn run(
         let versioned = context.in_version(invocation.endpoint).await?;
         let started = Instant::now();
         let inputs = invocation.inputs(context, &versioned)?;
-        let evaluate = || {
-            let evaluation = inputs.evaluation(BUDGET);
-            (patched(&evaluation, *purpose, expression, &versioned), evaluation.spent())
+        let evaluate = |budget: Budget<'_>| {
+            let evaluation = inputs.evaluation(BUDGET, budget);
+            let changed = patched(&evaluation, *purpose, expression, &versioned).and_then(|object| {
+                if object == versioned.object {
+                    return Ok(None);
+                }
+                count_growth(input, &object, budget)?;
+                Ok(Some(object))
+            });
+            (changed, evaluation.spent())
         };
-        let (outcome, cost) = context.with_decisions(evaluate).await;
+        let (outcome, cost) = context.with_decisions(evaluate).await?;
 
         let error_type = outcome.as_ref().err().map(MutationError::error_type);
         mutating_policy_checked(&policy.name, &binding.name, error_type, started.elapsed());
 
         match outcome {
-            Ok(object) if object == versioned.object => {}
-            Ok(object) => {
-                count_growth(input, &object);
-                context.replace(&versioned, object).await?;
-            }
+            Ok(None) => {}
+            Ok(Some(object)) => context.replace(&versioned, object).await?,
             Err(error) if error.is_fatal() => return Err(Status::internal(error.to_string())),
             Err(error) => {
                 let verdict = errors.add_of_expression(invocation, context, &error.to_string());
@@ -148,13 +152,12 @@ async fn run(
     Ok(true)
 }
 
-/// The request has memory only for the object that it came with, and each mutation can add megabytes.
-fn count_growth(input: &Value, mutated: &Value) {
+/// The request has memory only for the object that it came with, and each mutation can add megabytes. The reservation
+/// outlasts the evaluation.
+fn count_growth(input: &Value, mutated: &Value, budget: Budget<'_>) -> Result<(), Shortage> {
     let bytes = work_size::of_document(mutated).saturating_sub(work_size::of_document(input));
-    count_steps(bytes as u64 / 4);
-    count_bytes(bytes);
-    // The reservation stays. The next mutation counts these bytes again.
-    release_bytes(bytes);
+    budget.spend(bytes as u64 / 4)?;
+    budget.hold(bytes)
 }
 
 fn key(invocation: &Invocation<'_>) -> [Str; 4] {
@@ -223,6 +226,8 @@ enum MutationError {
     #[error(transparent)]
     OutOfBudget(#[from] OutOfBudget),
     #[error(transparent)]
+    Shortage(#[from] Shortage),
+    #[error(transparent)]
     Expression(#[from] ExpressionError),
     #[error("the patch is not JSON: {0}")]
     NoJson(EvalError),
@@ -273,7 +278,7 @@ fn patched<'a>(
     }
 
     let value = evaluation.run(expression)??;
-    let patch = value.to_json().map_err(MutationError::NoJson)?;
+    let patch = value.to_json(evaluation.budget).map_err(MutationError::NoJson)?;
     if room_after(&patch, PATCH_MAX).is_none() {
         return Err(MutationError::TooLarge);
     }

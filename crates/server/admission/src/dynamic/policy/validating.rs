@@ -12,6 +12,7 @@ use crate::dynamic::metrics::{ErrorType, validating_policy_checked};
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_cel::Val;
 use pintle_context::{Step, Verdict as StepVerdict};
+use pintle_meta::evaluation::Budget;
 use pintle_meta::status::Cause;
 use pintle_meta::value::to_json;
 use pintle_meta::{Reason, Status, Str, UngatedChange, Value};
@@ -136,13 +137,17 @@ pub(in crate::dynamic) async fn validate(
         let mut step = invocation.step(context.request, VALIDATING_STAGE);
         let inputs = invocation.inputs(context, &versioned)?;
         let started = Instant::now();
-        let run = || evaluate(policy, inputs).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget());
-        let outcome = match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
+        let run = |budget: Budget<'_>| {
+            evaluate(policy, inputs, budget).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget())
+        };
+        let conditions = inputs.meets(&policy.conditions, &policy.condition_metrics).await;
+        let mut trace_rejection = |status: &Status| step.fault(StepVerdict::Rejected, &status.message);
+        let outcome = match conditions.inspect_err(&mut trace_rejection)? {
             Ok(false) => {
                 step.verdict(StepVerdict::Skipped);
                 continue;
             }
-            Ok(true) => context.with_decisions(run).await,
+            Ok(true) => context.with_decisions(run).await.inspect_err(trace_rejection)?,
             Err(error) => Outcome::failed(error.error_type(), error.to_string()),
         };
 
@@ -157,10 +162,10 @@ pub(in crate::dynamic) async fn validate(
     verdict.conclude(context)
 }
 
-fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOfBudget> {
+fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>, budget: Budget<'a>) -> Result<Outcome, OutOfBudget> {
     let whole_namespace = inputs.namespace;
     let inputs = Inputs { namespace: inputs.context.reduced_namespace(), ..inputs };
-    let evaluation = inputs.evaluation(BUDGET);
+    let evaluation = inputs.evaluation(BUDGET, budget);
 
     let mut outcome = Outcome::default();
     let mut violated = Vec::new();
@@ -177,7 +182,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
 
     // Messages and annotations must not show what an authorizer says.
     let inputs = Inputs { has_authorizer: false, ..inputs };
-    let evaluation = inputs.evaluation(BUDGET - evaluation.cost());
+    let evaluation = inputs.evaluation(BUDGET - evaluation.cost(), budget);
     for (position, validation) in violated {
         let failure = match validation.message(&evaluation) {
             Ok(message) => Failure { position, message, reason: validation.reason, error_type: None },
@@ -190,7 +195,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
     }
     outcome.failures.sort_by_key(|failure| failure.position);
 
-    let annotating = Inputs { namespace: whole_namespace, ..inputs }.evaluation(BUDGET);
+    let annotating = Inputs { namespace: whole_namespace, ..inputs }.evaluation(BUDGET, budget);
     for (position, annotation) in policy.annotations.iter().enumerate() {
         let value = annotating.run(&annotation.value)?.map(|value| annotation_text(&value));
         if !value.as_ref().is_ok_and(String::is_empty) {

@@ -278,7 +278,7 @@ async fn select(
         if webhook.is_mutating { Status::internal(status.message) } else { status }
     })?;
 
-    match Inputs::new(context, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await {
+    match Inputs::new(context, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await? {
         Ok(true) => Ok(Some(versioned)),
         Ok(false) => Ok(None),
         Err(_) if webhook.ignores_failures && context.may_ignore_errors() => Ok(None),

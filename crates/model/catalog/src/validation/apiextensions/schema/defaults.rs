@@ -11,7 +11,7 @@ use pintle_schema::structural::{
     validate_embedded_metadata,
 };
 use pintle_schema::validation::{ErrorList, FieldValue};
-use pintle_schema::validation_rules::{Budget, ValidationRules};
+use pintle_schema::validation_rules::{CostBudget, ValidationRules};
 use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
 
@@ -30,8 +30,13 @@ pub(super) fn validate_defaults(
     options: &Options<'_>,
     errors: &mut ErrorList,
 ) {
-    let mut walker =
-        Walker { options, steps: Vec::new(), checks: Checks::default(), budget: Budget::default(), errors };
+    let mut walker = Walker {
+        options,
+        steps: Vec::new(),
+        checks: Checks::default(),
+        cost_left: CostBudget::default(),
+        errors,
+    };
     walker.validate_schema(schema, &Arc::new(compiled.of_resource()), None, true, false);
 }
 
@@ -40,7 +45,7 @@ struct Walker<'a> {
     /// Names and list items (`None`) from the closest object with metadata to the current schema.
     steps: Vec<Option<String>>,
     checks: Checks,
-    budget: Budget,
+    cost_left: CostBudget,
     errors: &'a mut ErrorList,
 }
 
@@ -146,7 +151,7 @@ impl Walker<'_> {
         }
 
         let errors_before = self.errors.len();
-        default_errors(schema, field, &mut self.checks, self.errors);
+        default_errors(schema, field, &mut self.checks, self.options.budget, self.errors);
         if let Some(rules) = rules
             && self.errors.len() == errors_before
         {
@@ -158,10 +163,12 @@ impl Walker<'_> {
     fn validate_rules(&mut self, field: &FieldValue<'_>, rules: &ValidationRules, default: &Value) {
         let mut as_new = ErrorList::in_version(self.errors.version());
         let mut as_unchanged = ErrorList::in_version(self.errors.version());
-        let left_as_new = rules.validate_within(self.budget, default, None, &mut as_new);
+        let budget = self.options.budget;
+        let left_as_new = rules.validate_within(self.cost_left, default, None, budget, &mut as_new);
         // Warnings are about values that have not changed, which the other run reports as errors.
-        let left_as_unchanged = rules.validate_within(self.budget, default, Some(default), &mut as_unchanged);
-        self.budget = left_as_new.least(left_as_unchanged);
+        let left_as_unchanged =
+            rules.validate_within(self.cost_left, default, Some(default), budget, &mut as_unchanged);
+        self.cost_left = left_as_new.least(left_as_unchanged);
 
         let reported: HashSet<String> = as_new.iter().map(ToString::to_string).collect();
         let others = as_unchanged.into_iter().filter(|error| !reported.contains(&error.to_string()));

@@ -16,12 +16,13 @@ mod stream;
 
 pub(super) use stream::join;
 
+use crate::request::flow_control;
 use crate::request::read;
 use crate::server::Server;
 use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
 use pintle_catalog::catalog;
-use pintle_context::{AuditAnnotations, AuditContext, RequestInfo, Warnings};
+use pintle_context::{AuditAnnotations, AuditContext, Evaluator, RequestInfo, Warnings};
 use pintle_identity::User;
 use pintle_meta::{ObjectMut, Status, Value};
 use pintle_resources::ResourceEndpoint;
@@ -53,6 +54,7 @@ pub(super) async fn connect(
     let received = request.received;
     let user = request.user;
     let options = options::read(&endpoint, &received.info, &received.query)?;
+    let evaluator = flow_control::evaluator(&server, &received);
     let mut connect = Connect {
         server,
         endpoint,
@@ -70,7 +72,7 @@ pub(super) async fn connect(
     if received.query.first("dryRun").is_some() {
         return Err(Status::bad_request("dryRun is not supported"));
     }
-    connect.admit(&warnings, &received.annotations, received.audit.as_deref()).await?;
+    connect.admit(&evaluator, &warnings, &received.annotations, received.audit.as_deref()).await?;
 
     if connect.info.subresource == "proxy" {
         return connect.proxy(received.body).await;
@@ -82,6 +84,7 @@ impl Connect {
     /// Runs admission with the options as the object. Mutating admission may change them.
     async fn admit(
         &mut self,
+        evaluator: &Evaluator,
         warnings: &Warnings,
         annotations: &AuditAnnotations,
         audit: Option<&AuditContext>,
@@ -108,6 +111,7 @@ impl Connect {
             endpoint: &self.endpoint,
             options: &(),
             deadline: None,
+            evaluator,
             warnings,
             annotations,
             trace: Default::default(),

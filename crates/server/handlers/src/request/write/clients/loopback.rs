@@ -221,6 +221,7 @@ impl WriteContext {
             query: Query::default(),
             head: Arc::new(head),
             deadline: Some(Instant::now() + server.config.request_timeout),
+            evaluator: pintle_context::Evaluator::Unlimited,
             name: object.name().into(),
             user: Arc::clone(&USER),
             caller: Arc::clone(&USER),

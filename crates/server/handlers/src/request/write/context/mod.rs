@@ -4,15 +4,18 @@ pub(super) mod options;
 pub(super) mod trace;
 
 use super::stages::live::LiveObject;
-use crate::request::receive;
 use crate::request::respond::{self, Negotiated, ResponseEncoder};
+use crate::request::{flow_control, receive};
 use crate::server::Server;
 use bytes::Bytes;
 use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
-use pintle_context::{AuditAnnotations, AuditContext, Query, RequestInfo, Stages, Tracer, Warnings};
+use pintle_context::{
+    AuditAnnotations, AuditContext, Evaluator, Query, RequestInfo, Stages, Tracer, Warnings,
+};
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_identity::User;
+use pintle_meta::evaluation::Budget;
 use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
 use pintle_resources::{ConversionTable, ResourceEndpoint};
 use pintle_schema::resource::{NameRule, Storage};
@@ -34,6 +37,8 @@ pub(crate) struct WriteContext {
     pub(super) query: Query,
     pub(super) head: Arc<http::request::Parts>,
     pub(super) deadline: Option<Instant>,
+    /// Runs the schema and the rules of a CRD, and the expressions of admission.
+    pub(super) evaluator: Evaluator,
     pub(super) namespace: Str,
     /// The name in the URL; for a create that in its body, once it is decoded.
     pub(super) name: Str,
@@ -84,6 +89,7 @@ pub(super) fn begin(
     let negotiated = respond::negotiate(&received.head, false, endpoint.encodings())?;
 
     let ctx = WriteContext {
+        evaluator: flow_control::evaluator(&server, &received),
         view: endpoint.storage_prefix().map(|prefix| server.storage.cache.resource(prefix)),
         namespace: if endpoint.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
         name: received.info.name.clone(),
@@ -244,6 +250,7 @@ impl WriteContext {
             endpoint: &self.endpoint,
             options: self,
             deadline: self.deadline,
+            evaluator: &self.evaluator,
             warnings: &self.warnings,
             annotations: &self.annotations,
             trace: self.tracer(),
@@ -254,7 +261,7 @@ impl WriteContext {
         }
     }
 
-    /// Context of this write for strategies and validation.
+    /// Context of this write for strategies and validation. Whoever validates a CRD or a custom object replaces its budget.
     pub(super) fn validation_context(&self) -> ValidationContext<'_> {
         ValidationContext {
             subresource: self.subresource(),
@@ -269,6 +276,7 @@ impl WriteContext {
             gates: self.server.config.feature_gates,
             namespaced: self.endpoint.is_namespaced(),
             name_check: self.name_check(),
+            budget: Budget::UNLIMITED,
         }
     }
 

@@ -9,10 +9,11 @@ use super::live::{self, LiveObject};
 use super::prepare::Prepared;
 use crate::request::write::context::WriteContext;
 use pintle_auth::{Attributes, Decision};
+use pintle_meta::evaluation::Budget;
 use pintle_meta::field::go_quote;
 use pintle_meta::{FieldError, Object, Status, Value};
 use pintle_schema::resource::Storage;
-use pintle_schema::validation::{ErrorList, FieldValue, object_meta};
+use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext, object_meta};
 use pintle_schema::{Struct, form};
 use std::borrow::Cow;
 
@@ -107,10 +108,15 @@ pub(crate) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
     let converted = Validated::new(ctx, storage, &object);
     let has_valid_metadata = metadata_errors.is_empty();
 
-    let mut errors = ErrorList::in_version(version);
-    errors.extend(denied.always.iter().cloned());
-    let root = converted.root(has_valid_metadata);
-    ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+    let validate = |budget: Budget<'_>| {
+        let mut errors = ErrorList::in_version(version);
+        errors.extend(denied.always.iter().cloned());
+        let root = converted.root(has_valid_metadata);
+        let context = ValidationContext { budget, ..ctx.validation_context() };
+        ctx.endpoint.resource.validation.validate(&root, &context, &mut errors);
+        errors
+    };
+    let mut errors = ctx.evaluator.run(validate).await?;
 
     if errors.is_empty() {
         errors.extend(denied.if_valid);
@@ -148,11 +154,16 @@ pub(crate) async fn update(
     };
     let has_valid_metadata = metadata_errors.is_empty();
 
-    let mut errors = ErrorList::in_version(version);
-    errors.extend(metadata_errors.iter().chain(&denied.always).cloned());
-    let root = converted.root(has_valid_metadata);
-    let old = old_converted.root(has_valid_metadata);
-    ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
+    let validate = |budget: Budget<'_>| {
+        let mut errors = ErrorList::in_version(version);
+        errors.extend(metadata_errors.iter().chain(&denied.always).cloned());
+        let root = converted.root(has_valid_metadata);
+        let old = old_converted.root(has_valid_metadata);
+        let context = ValidationContext { budget, ..ctx.validation_context() };
+        ctx.endpoint.resource.validation.validate_update(&root, &old, &context, &mut errors);
+        errors
+    };
+    let mut errors = ctx.evaluator.run(validate).await?;
 
     if errors.len() == metadata_errors.len() {
         errors.extend(denied.if_valid);

@@ -1,9 +1,13 @@
 //! Admission with a stale watch cache. The clock is paused and all tasks run on one thread, so the cache gets
 //! a write only when a test awaits something.
 
+mod shortages;
+
 use super::*;
 use pintle_catalog::{catalog, custom};
+use pintle_context::Evaluator;
 use pintle_identity::User;
+use pintle_meta::ObjectMut;
 use pintle_meta::value::parse;
 use pintle_resources::{Conversions, CustomGroups, Group, ResourceEndpoint, ServedResources};
 use pintle_storage::memory::Memory;
@@ -53,6 +57,11 @@ impl Cluster {
     }
 
     async fn create(&self, resource: &Arc<Resource>) -> Result<(), String> {
+        self.admit(resource, &Evaluator::Unlimited).await.map(drop).map_err(|status| status.message)
+    }
+
+    /// Runs both phases for a new object, and returns it.
+    async fn admit(&self, resource: &Arc<Resource>, evaluator: &Evaluator) -> Result<Value, Status> {
         let attributes = Attributes {
             operation: Operation::Create,
             gates: pintle_config::FeatureGates::default(),
@@ -72,6 +81,7 @@ impl Cluster {
             endpoint: &ResourceEndpoint::new(Arc::clone(resource), 0),
             options: &(),
             deadline: None,
+            evaluator,
             warnings: &Default::default(),
             annotations: &Default::default(),
             trace: Default::default(),
@@ -82,7 +92,10 @@ impl Cluster {
         };
 
         let mut pod = parse(br#"{"metadata":{"name":"p"},"spec":{"containers":[]}}"#).unwrap();
-        self.admission.mutate(&request, &mut pod).await.map_err(|status| status.message)
+        pod.set_group_version_kind(&resource.versions[0].kind);
+        self.admission.mutate(&request, &mut pod).await?;
+        self.admission.validate(&request, &pod).await?;
+        Ok(pod)
     }
 }
 
