@@ -298,7 +298,7 @@ pub fn check(text: &str) {
 
     program.estimate_cost(ty);
     let variables =
-        [("self", ty.read(object).expect("the object is valid")), ("old", Val::from_json(object))];
+        [("self", ty.read(object, None).expect("the object is valid")), ("old", Val::from_json(object))];
     let evaluate = |limit: u64| {
         let mut left = limit;
         (program.evaluate(&variables, &mut left), limit - left)

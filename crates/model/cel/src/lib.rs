@@ -42,5 +42,5 @@ pub use source::{CompileError, Issue, Position};
 pub use types::{Fields, ObjectType, Type};
 pub use value::{
     Attributes, Authorize, Authorizer, Decision, DeclaredKind, DeclaredObject, DeclaredType, Extension, Key,
-    List, ListKind, Map, NamedFormat, ResourceAttributes, Timestamp, Val, escape,
+    List, ListKind, Map, NamedFormat, ParsedBytes, ResourceAttributes, Timestamp, Val, escape,
 };

@@ -43,8 +43,11 @@ fn actual(text: &str) -> u64 {
     let object = pintle_meta::value::parse(OBJECT.as_bytes()).unwrap();
     let program = compile(text);
 
-    let (result, usage) =
-        program.evaluate_within(&[("self", TYPE.read(&object).unwrap())], CALL_COST_MAX, Budget::UNLIMITED);
+    let (result, usage) = program.evaluate_within(
+        &[("self", TYPE.read(&object, None).unwrap())],
+        CALL_COST_MAX,
+        Budget::UNLIMITED,
+    );
     assert_eq!(result.unwrap().as_bool(), Some(true), "{text}");
     usage.cost
 }

@@ -3,7 +3,7 @@
 
 use super::EvalError;
 use crate::check::Patterns;
-use crate::value::{Val, take_parsed_bytes};
+use crate::value::{ParsedBytes, Val};
 use pintle_meta::evaluation::Budget;
 use pintle_meta::regexp::{self, SearchError};
 use pintle_meta::{KubernetesVersion, Str};
@@ -31,6 +31,8 @@ const PARSED: usize = 8;
 pub(crate) struct Context<'a> {
     /// Version whose semantics apply.
     pub(crate) version: KubernetesVersion,
+    /// `None` if no variable has a type with formats.
+    pub(crate) parsed: Option<&'a ParsedBytes>,
     patterns: &'a Patterns,
     /// The last regular expression that is not a literal: loops often use the same one in each iteration.
     last_pattern: RefCell<Option<(Str, Arc<regexp::Program>)>>,
@@ -47,11 +49,10 @@ pub(crate) struct Context<'a> {
 impl<'a> Context<'a> {
     /// Context with as many steps as count for at most `cost_limit`.
     pub(crate) fn new(patterns: &'a Patterns, cost_limit: u64, budget: Budget<'a>) -> Context<'a> {
-        // Discards what this thread has parsed outside of this evaluation.
-        take_parsed_bytes();
         let steps_max = cost_limit.saturating_add(1).saturating_mul(STEPS_PER_COST) - 1;
         Context {
             version: KubernetesVersion::DEFAULT,
+            parsed: None,
             patterns,
             last_pattern: RefCell::new(None),
             steps: Cell::new(steps_max),
@@ -76,7 +77,8 @@ impl<'a> Context<'a> {
     /// # Errors
     /// [`EvalError::CostLimit`] if none are left, and [`EvalError::Shortage`].
     pub(crate) fn work(&self, steps: u64) -> Result<(), EvalError> {
-        let steps = steps.saturating_add((take_parsed_bytes() / PARSED) as u64);
+        let parsed_bytes = self.parsed.map_or(0, ParsedBytes::take);
+        let steps = steps.saturating_add((parsed_bytes / PARSED) as u64);
         let Some(left) = self.steps.get().checked_sub(steps) else {
             self.steps.set(0);
             return Err(EvalError::CostLimit);

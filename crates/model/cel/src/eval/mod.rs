@@ -12,7 +12,7 @@ use crate::ast::{Element, Entry, ExprId, ExprKind, Field};
 use crate::cost::runtime;
 use crate::messages::Message;
 use crate::program::{Program, Usage};
-use crate::value::{Key, Map, Val};
+use crate::value::{Key, Map, ParsedBytes, Val};
 use pintle_meta::evaluation::{Budget, Shortage};
 use pintle_meta::{KubernetesVersion, Str};
 use std::collections::BTreeMap;
@@ -33,6 +33,11 @@ pub trait Variables<'a> {
     /// not know that. It matters only for values with a schema.
     fn version(&self) -> KubernetesVersion {
         KubernetesVersion::DEFAULT
+    }
+
+    /// The count that [`DeclaredType::read`](crate::DeclaredType::read) has got for the variables.
+    fn parsed_bytes(&self) -> Option<&'a ParsedBytes> {
+        None
     }
 }
 
@@ -64,6 +69,11 @@ impl<'v, 'a> Evaluation<'v, 'a> {
     ) -> (Evaluated<'a>, Usage) {
         let mut context = Context::new(&program.checked.patterns, limit, budget);
         context.version = variables.version();
+        context.parsed = variables.parsed_bytes();
+        if let Some(parsed) = context.parsed {
+            // What was parsed before is not the work of this expression.
+            parsed.take();
+        }
 
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(program.checked.ast.root);

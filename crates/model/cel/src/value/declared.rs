@@ -8,17 +8,32 @@ use crate::types::{Fields, ObjectType, Type};
 use pintle_meta::time::Time;
 use pintle_meta::{Str, Value, strfmt};
 use std::borrow::Cow;
-use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// Bytes of the name of an object type. Names repeat the fields above them, and errors repeat names.
 const NAME_MAX: usize = 512;
 
-thread_local! {
-    /// Bytes of texts with a format that this thread has parsed. Each access to a list or map of an object
-    /// may parse one again, and only the evaluation around it, which never leaves its thread, has a limit.
-    static PARSED_BYTES: Cell<usize> = const { Cell::new(0) };
+/// Bytes of texts with a format that were parsed. Each access to a list or map of an object may parse one again, which
+/// has no cost in Kubernetes. So the lists and maps refer to this count, and the evaluation turns it into steps.
+///
+/// It is atomic only because programs, which threads share, contain values.
+#[derive(Debug, Default)]
+pub struct ParsedBytes(AtomicUsize);
+
+impl ParsedBytes {
+    fn add(&self, bytes: usize) {
+        self.0.store(self.0.load(Relaxed).saturating_add(bytes), Relaxed);
+    }
+
+    /// The bytes since the last call.
+    pub(crate) fn take(&self) -> usize {
+        let bytes = self.0.load(Relaxed);
+        self.0.store(0, Relaxed);
+        bytes
+    }
 }
 
 /// Declared type of a part of an object.
@@ -218,13 +233,17 @@ impl DeclaredType {
         inner.max_elements_at(rest)
     }
 
-    /// Reads JSON of this type.
+    /// Reads JSON of this type. If the type has formats, pass the count of [`Variables::parsed_bytes`](crate::Variables).
     ///
     /// Upstream: common.UnstructuredToVal
     ///
     /// # Errors
     /// If the value has another type.
-    pub fn read<'a>(&'a self, value: &'a Value) -> Result<Val<'a>, EvalError> {
+    pub fn read<'a>(
+        &'a self,
+        value: &'a Value,
+        parsed: Option<&'a ParsedBytes>,
+    ) -> Result<Val<'a>, EvalError> {
         if value.is_null() {
             let message = "invalid data, got null for schema with nullable=false";
             return if self.nullable { Ok(Val::Null) } else { Err(EvalError::new(message)) };
@@ -240,12 +259,12 @@ impl DeclaredType {
             (DeclaredKind::Double, Value::Float(number)) => Ok(Val::Double(*number)),
             (DeclaredKind::String, Value::String(text)) => Ok(Val::String(text.clone())),
             (DeclaredKind::List(..), Value::List(items)) => {
-                Ok(Val::List(List::Json { items, ty: Some(self) }))
+                Ok(Val::List(List::Json { items, ty: Some(self), parsed }))
             }
             (DeclaredKind::Map(_) | DeclaredKind::Object(_), Value::Map(map)) => {
-                Ok(Val::Map(Map::Json { map, ty: Some(self) }))
+                Ok(Val::Map(Map::Json { map, ty: Some(self), parsed }))
             }
-            (kind, Value::String(text)) => read_text(kind, text),
+            (kind, Value::String(text)) => read_text(kind, text, parsed),
             (kind, Value::Bool(_)) => Err(kind.mismatch("bool")),
             (kind, Value::Int(_)) => Err(kind.mismatch("int64")),
             (kind, Value::List(_)) => Err(kind.mismatch("[]interface {}")),
@@ -257,8 +276,8 @@ impl DeclaredType {
     fn read_untyped<'a>(&'a self, value: &'a Value) -> Val<'a> {
         match value {
             Value::Int(number) => Val::Double(*number as f64),
-            Value::List(items) => Val::List(List::Json { items, ty: Some(self) }),
-            Value::Map(map) => Val::Map(Map::Json { map, ty: Some(self) }),
+            Value::List(items) => Val::List(List::Json { items, ty: Some(self), parsed: None }),
+            Value::Map(map) => Val::Map(Map::Json { map, ty: Some(self), parsed: None }),
             other => Val::from_json(other),
         }
     }
@@ -289,13 +308,14 @@ impl DeclaredKind {
     }
 }
 
-/// Bytes of texts with a format that this thread has parsed since the last call.
-pub(crate) fn take_parsed_bytes() -> usize {
-    PARSED_BYTES.take()
-}
-
-pub(super) fn read_text<'a>(kind: &DeclaredKind, text: &Str) -> Result<Val<'a>, EvalError> {
-    PARSED_BYTES.set(PARSED_BYTES.get().saturating_add(text.len()));
+pub(super) fn read_text<'a>(
+    kind: &DeclaredKind,
+    text: &Str,
+    parsed: Option<&ParsedBytes>,
+) -> Result<Val<'a>, EvalError> {
+    if let Some(parsed) = parsed {
+        parsed.add(text.len());
+    }
 
     match kind {
         DeclaredKind::Bytes => strfmt::parse_bytes(text)
@@ -411,7 +431,7 @@ mod tests {
             "claims.e == null && !has(claims.a)",
         ] {
             let program = environment.compile(text).unwrap();
-            let variables = [("claims", untyped.read(&value).unwrap())];
+            let variables = [("claims", untyped.read(&value, None).unwrap())];
             let mut budget = crate::CALL_COST_MAX;
             assert_eq!(program.evaluate(&variables, &mut budget).unwrap().as_bool(), Some(true), "{text}");
         }

@@ -134,7 +134,7 @@ fn lists_equal(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Re
 
 fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Result<bool, EvalError> {
     // With a schema, a member may have the wrong type, which is an error.
-    if let (Map::Json { map: first, ty: None }, Map::Json { map: second, .. }) = (first, second)
+    if let (Map::Json { map: first, ty: None, .. }, Map::Json { map: second, .. }) = (first, second)
         && first.shares(second)
     {
         return Ok(true);
@@ -144,7 +144,7 @@ fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Resul
     }
 
     // Fields without a declared type are compared as JSON.
-    if let (Map::Json { map, ty: Some(ty) }, Map::Json { map: other, .. }) = (first, second)
+    if let (Map::Json { map, ty: Some(ty), .. }, Map::Json { map: other, .. }) = (first, second)
         && let DeclaredKind::Object(object) = &ty.kind
     {
         let mut undeclared = map.iter().filter(|(name, _)| object.name_of(name).is_none());
@@ -301,7 +301,8 @@ pub(crate) fn join<'a>(
 ) -> Result<List<'a>, EvalError> {
     context.copy(first.len() + second.len())?;
 
-    let read = |item: Result<Val<'a>, EvalError>| item.and_then(|item| first.read_added(item));
+    let read =
+        |item: Result<Val<'a>, EvalError>| item.and_then(|item| first.read_added(item, context.parsed));
     let mut items: Vec<_> = first.iter().collect();
     if *first.kind() == ListKind::Atomic {
         items.extend(second.iter().map(read));

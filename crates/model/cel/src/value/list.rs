@@ -1,7 +1,7 @@
 //! Lists.
 
 use super::declared::read_text;
-use super::{DeclaredKind, DeclaredType, ListKind, Val};
+use super::{DeclaredKind, DeclaredType, ListKind, ParsedBytes, Val};
 use crate::eval::EvalError;
 use pintle_meta::{Value, value};
 use std::sync::Arc;
@@ -15,6 +15,8 @@ pub enum List<'a> {
         items: &'a value::List,
         /// Type of the list.
         ty: Option<&'a DeclaredType>,
+        /// Counts the texts that are parsed when items are read.
+        parsed: Option<&'a ParsedBytes>,
     },
     /// Values.
     Items {
@@ -67,8 +69,8 @@ impl<'a> List<'a> {
     /// If the item does not have its declared type.
     pub fn get(&self, index: usize) -> Result<Option<Val<'a>>, EvalError> {
         match self {
-            List::Json { items, ty } => match items.get(index) {
-                Some(item) => read(item, *ty).map(Some),
+            List::Json { items, ty, parsed } => match items.get(index) {
+                Some(item) => read(item, *ty, *parsed).map(Some),
                 None => Ok(None),
             },
             List::Items { items, .. } => Ok(items.get(index).cloned()),
@@ -100,7 +102,11 @@ impl<'a> List<'a> {
     /// Reads an item that `+` adds to this list: numbers and texts get the declared type of its items.
     ///
     /// Upstream: common.unstructuredList.Add
-    pub(super) fn read_added(&self, item: Val<'a>) -> Result<Val<'a>, EvalError> {
+    pub(super) fn read_added(
+        &self,
+        item: Val<'a>,
+        parsed: Option<&ParsedBytes>,
+    ) -> Result<Val<'a>, EvalError> {
         let Some(DeclaredType { kind: DeclaredKind::List(item_type, _), .. }) = self.ty() else {
             return Ok(item);
         };
@@ -109,16 +115,20 @@ impl<'a> List<'a> {
             (
                 DeclaredKind::Bytes | DeclaredKind::Duration | DeclaredKind::Date | DeclaredKind::Timestamp,
                 Val::String(text),
-            ) => read_text(&item_type.kind, text),
+            ) => read_text(&item_type.kind, text, parsed),
             _ => Ok(item),
         }
     }
 }
 
-fn read<'a>(item: &'a Value, ty: Option<&'a DeclaredType>) -> Result<Val<'a>, EvalError> {
+fn read<'a>(
+    item: &'a Value,
+    ty: Option<&'a DeclaredType>,
+    parsed: Option<&'a ParsedBytes>,
+) -> Result<Val<'a>, EvalError> {
     match ty {
-        Some(DeclaredType { kind: DeclaredKind::List(item_type, _), .. }) => item_type.read(item),
-        Some(untyped @ DeclaredType { kind: DeclaredKind::Untyped, .. }) => untyped.read(item),
+        Some(DeclaredType { kind: DeclaredKind::List(item_type, _), .. }) => item_type.read(item, parsed),
+        Some(untyped @ DeclaredType { kind: DeclaredKind::Untyped, .. }) => untyped.read(item, parsed),
         _ => Ok(Val::from_json(item)),
     }
 }

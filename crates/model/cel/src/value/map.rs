@@ -1,7 +1,7 @@
 //! Maps, and objects with fields.
 
 use super::declared::unescape;
-use super::{DeclaredKind, DeclaredType, Val};
+use super::{DeclaredKind, DeclaredType, ParsedBytes, Val};
 use crate::eval::EvalError;
 use pintle_meta::{Str, value};
 use std::borrow::Cow;
@@ -18,6 +18,8 @@ pub enum Map<'a> {
         map: &'a value::Map,
         /// Type of the map or object.
         ty: Option<&'a DeclaredType>,
+        /// Counts the texts that are parsed when members are read.
+        parsed: Option<&'a ParsedBytes>,
     },
     /// Values.
     Entries {
@@ -111,7 +113,7 @@ impl<'a> Map<'a> {
     /// The same map without a declared type.
     pub(super) fn as_json(&self) -> Map<'a> {
         match self {
-            Map::Json { map, .. } => Map::Json { map, ty: None },
+            Map::Json { map, .. } => Map::Json { map, ty: None, parsed: None },
             other => other.clone(),
         }
     }
@@ -121,7 +123,7 @@ impl<'a> Map<'a> {
         match self {
             Map::Entries { entries, .. } => Ok(entries.get(&Key::String(name.clone())).cloned()),
             Map::Results { entries, .. } => entries.get(name).cloned().transpose(),
-            Map::Json { map, ty } => get_json(map, *ty, name),
+            Map::Json { map, ty, parsed } => get_json(map, *ty, *parsed, name),
         }
     }
 
@@ -129,7 +131,7 @@ impl<'a> Map<'a> {
     pub fn keys(&self) -> impl Iterator<Item = Key> + '_ {
         // Each variant has its own type of iterator. Chaining all three, of which two are empty, avoids a box.
         let (members, entries, results) = match self {
-            Map::Json { map, ty } => (Some((*map, *ty)), None, None),
+            Map::Json { map, ty, .. } => (Some((*map, *ty)), None, None),
             Map::Entries { entries, .. } => (None, Some(entries.keys().cloned()), None),
             Map::Results { entries, .. } => (None, None, Some(entries.keys().cloned().map(Key::String))),
         };
@@ -147,6 +149,7 @@ impl<'a> Map<'a> {
 fn get_json<'a>(
     map: &'a value::Map,
     ty: Option<&'a DeclaredType>,
+    parsed: Option<&'a ParsedBytes>,
     name: &Str,
 ) -> Result<Option<Val<'a>>, EvalError> {
     let Some(ty) = ty else { return Ok(map.get(name).map(Val::from_json)) };
@@ -154,12 +157,14 @@ fn get_json<'a>(
         DeclaredKind::Object(object) => {
             let Some(field) = object.field(name) else { return Ok(None) };
             let value = map.get(&field.json_name).filter(|value| !value.is_null());
-            value.map(|value| field.ty.read(value)).transpose()
+            value.map(|value| field.ty.read(value, parsed)).transpose()
         }
-        DeclaredKind::Map(value_type) => map.get(name).map(|value| value_type.read(value)).transpose(),
+        DeclaredKind::Map(value_type) => {
+            map.get(name).map(|value| value_type.read(value, parsed)).transpose()
+        }
         DeclaredKind::Untyped => {
             let name = unescape(name).unwrap_or(Cow::Borrowed(name));
-            map.get(&name).map(|value| ty.read(value)).transpose()
+            map.get(&name).map(|value| ty.read(value, parsed)).transpose()
         }
         _ => Ok(map.get(name).map(Val::from_json)),
     }

@@ -10,8 +10,7 @@ mod list;
 mod map;
 mod time;
 
-pub(crate) use declared::take_parsed_bytes;
-pub use declared::{DeclaredKind, DeclaredObject, DeclaredType, ListKind, escape};
+pub use declared::{DeclaredKind, DeclaredObject, DeclaredType, ListKind, ParsedBytes, escape};
 pub(crate) use equality::join;
 pub use extension::{
     Attributes, Authorize, Authorizer, Decision, Extension, NamedFormat, ResourceAttributes,
@@ -83,8 +82,8 @@ impl<'a> Val<'a> {
             Value::Number(text) => Val::Double(text.parse().unwrap_or(f64::NAN)),
             Value::String(text) => Val::String(text.clone()),
             Value::Lossy(_) => Val::from_json(value.plain()),
-            Value::List(items) => Val::List(List::Json { items, ty: None }),
-            Value::Map(map) => Val::Map(Map::Json { map, ty: None }),
+            Value::List(items) => Val::List(List::Json { items, ty: None, parsed: None }),
+            Value::Map(map) => Val::Map(Map::Json { map, ty: None, parsed: None }),
         }
     }
 

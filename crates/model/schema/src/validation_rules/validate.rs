@@ -5,7 +5,9 @@ use super::declared_type::declared_type;
 use super::timer::{RuleWork, timed};
 use crate::structural::{Changes, OldItems, PathStack, PathStep, SchemaType, Structural, push_member};
 use crate::validation::{ErrorList, error_size};
-use pintle_cel::{Compatibility, DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
+use pintle_cel::{
+    Compatibility, DeclaredKind, DeclaredType, EvalError, ParsedBytes, Program, Val, Variables, escape,
+};
 use pintle_meta::evaluation::Budget;
 use pintle_meta::field::{FieldErrorKind, go_quote};
 use pintle_meta::{FieldError, KubernetesVersion, Str, Value};
@@ -114,7 +116,9 @@ impl ValidationRules {
             return left;
         }
 
-        let mut walk = Walk { left, budget, path: PathStack::default(), changes: Changes::default(), errors };
+        let parsed = &ParsedBytes::default();
+        let mut walk =
+            Walk { left, budget, parsed, path: PathStack::default(), changes: Changes::default(), errors };
         let current = old.map(|old| (&*self.schema, object, old));
         match walk.validate(self, object, old, Correlation { current, parent: None }) {
             Ok(()) => walk.left,
@@ -253,6 +257,7 @@ struct Exhausted;
 struct Walk<'a, 'e> {
     left: CostBudget,
     budget: Budget<'a>,
+    parsed: &'a ParsedBytes,
     /// Path of the current value.
     path: PathStack<'a>,
     changes: Changes<'a>,
@@ -264,6 +269,7 @@ struct Scope<'a> {
     this: Result<Val<'a>, EvalError>,
     old: Option<Result<Val<'a>, EvalError>>,
     version: KubernetesVersion,
+    parsed: &'a ParsedBytes,
 }
 
 impl<'a> Variables<'a> for Scope<'a> {
@@ -277,6 +283,10 @@ impl<'a> Variables<'a> for Scope<'a> {
 
     fn version(&self) -> KubernetesVersion {
         self.version
+    }
+
+    fn parsed_bytes(&self) -> Option<&'a ParsedBytes> {
+        Some(self.parsed)
     }
 }
 
@@ -402,14 +412,15 @@ impl<'a> Walk<'a, '_> {
 
         // A message expression only gets the old value if a rule beside it reads that, and never as an optional one.
         let has_transition_rule = rules.rules.iter().any(|rule| rule.uses_old_self);
-        let old_value = if has_transition_rule { old.map(|old| ty.read(old)) } else { None };
-        let strict = Scope { version: self.errors.version(), this: ty.read(value), old: old_value.clone() };
+        let (version, parsed) = (self.errors.version(), self.parsed);
+        let read = |value: &'a Value| ty.read(value, Some(parsed));
+        let old_value = if has_transition_rule { old.map(read) } else { None };
+        let strict = Scope { version, parsed, this: read(value), old: old_value.clone() };
         let optional = match old_value {
             None => Ok(Val::Optional(None)),
             Some(old) => old.map(|old| Val::Optional(Some(Arc::new(old)))),
         };
-        let optional =
-            Scope { version: self.errors.version(), this: strict.this.clone(), old: Some(optional) };
+        let optional = Scope { version, parsed, this: strict.this.clone(), old: Some(optional) };
 
         for rule in &rules.rules {
             let program = match &rule.program {

@@ -86,7 +86,7 @@ fn check(rules: &[Rule], variable: &str, value: &Value) -> Result<(), Evaluation
 
 fn evaluate<'a>(program: &'a Program, variable: &str, value: &'a Value) -> Result<Val<'a>, EvaluationError> {
     let failed = |error| EvaluationError::Failed { expression: program.text().to_owned(), error };
-    let variables = [(variable, UNTYPED.read(value).map_err(failed)?)];
+    let variables = [(variable, UNTYPED.read(value, None).map_err(failed)?)];
 
     let mut budget = CALL_COST_MAX;
     program.evaluate(&variables, &mut budget).map_err(failed)
