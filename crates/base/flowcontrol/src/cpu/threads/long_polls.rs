@@ -6,8 +6,12 @@ use crate::cpu::CpuAccount;
 use crate::operation::Operation;
 use std::sync::Arc;
 
-/// Most request threads for each worker.
-pub(super) const THREADS_PER_WORKER: usize = 8;
+/// Most request threads for each worker. The first long poll of a flow looks like any other poll, so each flow that computes
+/// needs a thread, or light flows would find none. The kernel then shares the processors, and runs a thread that has slept
+/// soon. With more busy threads than these, that would take too long.
+pub(super) const THREADS_PER_WORKER: usize = 32;
+/// Threads that a flow leaves to the others for each one that it has.
+const LEFT_FOR_EACH: usize = 8;
 
 /// The requests whose threads have been replaced, and are still in their polls.
 #[derive(Debug)]
@@ -35,7 +39,7 @@ impl LongPolls {
     }
 
     /// Once there are more long polls than workers, a further one would only slow the others down. So more of the same waits.
-    /// A flow also leaves as many threads to the others as it has itself. The last thread for each worker is only for
+    /// A flow gets a further thread only if many are free, and its first one if any is. The last thread for each worker is only for
     /// operations without a long poll.
     pub(super) fn may_run(&self, flow: &CpuAccount, operation: Operation) -> bool {
         if self.len() <= self.workers {
@@ -51,6 +55,6 @@ impl LongPolls {
         if free <= self.workers && self.requests.iter().any(|request| request.operation() == operation) {
             return false;
         }
-        of_flow().count() < free
+        LEFT_FOR_EACH * of_flow().count() < free
     }
 }

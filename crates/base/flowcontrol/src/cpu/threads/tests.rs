@@ -110,10 +110,32 @@ async fn concurrent_long_polls(flows: usize, operations: u64, expected: usize) -
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn threads_are_bounded_for_one_operation_for_one_flow_and_in_total() {
     assert_eq!(concurrent_long_polls(1, 1, 2).await, 2);
-    assert_eq!(concurrent_long_polls(1, 40, THREADS_PER_WORKER / 2).await, THREADS_PER_WORKER / 2);
+    assert_eq!(concurrent_long_polls(1, 40, 4).await, 4);
     assert_eq!(concurrent_long_polls(40, 1, THREADS_PER_WORKER - 1).await, THREADS_PER_WORKER - 1);
     assert_eq!(concurrent_long_polls(40, 2, THREADS_PER_WORKER - 1).await, THREADS_PER_WORKER - 1);
     assert_eq!(concurrent_long_polls(40, 40, THREADS_PER_WORKER).await, THREADS_PER_WORKER);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn twenty_flows_with_different_long_polls_leave_a_thread_for_another_flow() {
+    let threads = threads();
+    let flows: Vec<_> = (0..20).map(|user| flow(&user.to_string())).collect();
+    let start = |(flow, operation)| long_poll(&threads, flow, operation);
+    let polls: Vec<_> = flows.iter().cycle().zip(1..=200).map(start).collect();
+
+    // Two threads for each flow, and then as many as they can get.
+    while polls.iter().filter(|poll| !poll.has_begun.is_empty()).count() < 2 * flows.len() {
+        request(&threads, &flow("other"), async { sleep(LONG_POLL).await }).await;
+    }
+    for _ in 0..20 {
+        request(&threads, &flow("other"), async { sleep(LONG_POLL).await }).await;
+    }
+    assert!(threads.0.state.lock().long_polls.len() >= 2 * flows.len());
+
+    let results: Vec<_> = polls.into_iter().map(|poll| (poll.result, poll.has_begun)).collect();
+    for (result, _kept_open) in results {
+        timeout(HANG_TIMEOUT, result).await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
