@@ -9,7 +9,6 @@ use http_body::Body as _;
 use pintle_auth::Authorized;
 use pintle_context::Warnings;
 use pintle_meta::Status;
-use pintle_resources::no_memory_status;
 use pintle_transport::Response;
 use std::pin::pin;
 use std::sync::Arc;
@@ -39,8 +38,10 @@ pub(super) async fn route_with_memory(
             return outcome;
         }
 
-        drop(outcome);
-        Box::pin(memory.wait_to_start_again()).await.map_err(no_memory_status)?;
+        if Box::pin(memory.wait_to_start_again()).await.is_err() {
+            // The handler's own 429 may tell what has needed the memory.
+            return outcome;
+        }
         request = again;
     }
 }
