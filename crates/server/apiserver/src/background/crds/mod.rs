@@ -45,6 +45,8 @@ const SYNC_INTERVAL_MIN: Duration = Duration::from_millis(20);
 const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longest wait for the last events of a resource whose watches end.
 const DELETIONS_TIMEOUT: Duration = Duration::from_secs(5);
+/// Longest time between two syncs. No CRD changes when a resource may move to another cluster, or its history may leave.
+const RESYNC_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// Adds the start hook at once. The returned task syncs CRDs until it is dropped.
 pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
@@ -128,7 +130,7 @@ impl CrdController {
                 tokio::select! {
                     () = changed.notified() => {}
                     () = server.apis.crds.next_own_write(), if is_waiting => {}
-                    () = sleep(NAMING_TIMEOUT), if is_waiting => {}
+                    () = sleep(if is_waiting { NAMING_TIMEOUT } else { RESYNC_INTERVAL }) => {}
                 }
                 sleep_until(next).await;
             } else {

@@ -181,11 +181,11 @@ async fn history_of_a_deleted_crd_leaves_although_a_request_has_held_it() {
     let held = cache.resource("example.com/tabs");
     cluster.delete_crd("tabs").await;
     cluster.until_deleted("tabs").await;
-    sleep(IDLE_TIMEOUT).await;
+    sleep(RESYNC_INTERVAL).await;
     let changes = cache.stats().changes;
 
     drop(held);
-    sleep(IDLE_TIMEOUT).await;
+    sleep(RESYNC_INTERVAL).await;
     assert_eq!(cache.stats().changes, changes - 2, "the creation and the deletion of the object");
 }
 

@@ -66,7 +66,7 @@ async fn resource_stays_in_the_main_cluster_while_it_has_objects() {
     assert!(server.get("a").await.unwrap().is_some());
 
     loopback::delete(&server.server, &server.tabs(), &object).await.unwrap();
-    sleep(crds::IDLE_TIMEOUT + SETTLE).await;
+    sleep(crds::RESYNC_INTERVAL + SETTLE).await;
     server.create("b").await.unwrap();
 
     assert_eq!(behind.create("c").await.unwrap_err().code, 503);
@@ -201,7 +201,7 @@ async fn objects_in_both_clusters_are_neither_hidden_nor_brought_back() {
     assert_eq!(server.get("stray").await, Ok(None));
 
     second.txn(Txn::new().then(Op::delete(format!("{TABS}stray")))).await.unwrap();
-    sleep(crds::IDLE_TIMEOUT + SETTLE).await;
+    sleep(crds::RESYNC_INTERVAL + SETTLE).await;
     main.txn(stray()).await.unwrap();
 
     let restarted = TestServer::start(with_override(&main, second)).await;
@@ -272,7 +272,7 @@ async fn resource_without_a_record_is_not_served_until_its_other_cluster_has_res
 
     // A later outage changes nothing.
     second.0.hangs.store(true, Ordering::SeqCst);
-    sleep(crds::IDLE_TIMEOUT + SETTLE).await;
+    sleep(crds::RESYNC_INTERVAL + SETTLE).await;
     assert!(server.get("a").await.unwrap().is_some());
 }
 
