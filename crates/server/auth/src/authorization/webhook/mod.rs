@@ -220,10 +220,10 @@ mod tests {
         for number in 0..=8192 {
             cache.add(key(number), &yes);
         }
-        assert_eq!(cache.get(&key(0)), None);
-        assert_eq!(cache.get(&key(1)), Some(yes.clone()));
+        assert_eq!((0..=8192).filter_map(|number| cache.get(&key(number))).count(), 8192);
+        assert_eq!(cache.get(&key(8192)), Some(yes.clone()));
 
-        cache.add(key(0), &ReviewStatus { reason: "x".repeat(10_000), ..yes });
-        assert_eq!(cache.get(&key(0)), None);
+        cache.add(key(-1), &ReviewStatus { reason: "x".repeat(10_000), ..yes });
+        assert_eq!(cache.get(&key(-1)), None);
     }
 }
