@@ -49,13 +49,16 @@ impl BoundSource<'_> {
         }
     }
 
+    pub(super) fn report_listening(&self) {
+        if let BoundSource::Port { listening, .. } = self {
+            listening();
+        }
+    }
+
     /// Serves connections until the shutdown has ended all of them.
     pub(super) async fn serve(self, tls: ServerTls, options: ServeOptions, handler: RequestHandler) {
         match self {
-            BoundSource::Port { listener, listening } => {
-                listening();
-                serve(listener, tls, options, handler).await;
-            }
+            BoundSource::Port { listener, .. } => serve(listener, tls, options, handler).await,
             BoundSource::Custom { serve, .. } => serve(options, handler).await,
         }
     }

@@ -280,6 +280,8 @@ async fn start_and_serve(
         phases: phases.clone(),
     };
     let serving = async {
+        // Before the wait for storage, whose other members may only be installed after this service has started.
+        source.report_listening();
         if tls.has_crl() {
             let loaded =
                 stopping.begun.run_until_cancelled(background::revocations::load(&server, &tls)).await;
