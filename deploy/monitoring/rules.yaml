@@ -281,6 +281,27 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#a-revocation-list-is-not-current
           description: Some servers of {{ $labels.job }} lack the newest {{ $labels.file }}.
 
+      - alert: PintleAccessSettingsDiffer
+        expr: count by (cluster, flag) (count by (cluster, flag, digest) (pintle_access_setting_info{job="apiserver"})) > 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: API servers disagree on who may do what.
+          runbook_url: docs/operations/troubleshooting.md#api-servers-have-different-settings
+          description: The API servers have different values or files for --{{ $labels.flag }}.
+
+      - alert: PintleEncryptionKeysDiffer
+        expr: |
+          count by (cluster) (
+            count by (cluster, hash) (apiserver_encryption_config_controller_last_config_info{job="apiserver"} == 1)
+          ) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: API servers have different keys for stored values.
+          runbook_url: docs/operations/troubleshooting.md#api-servers-have-different-settings
+          description: The API servers have loaded {{ $value }} different encryption configurations.
+
       - alert: PintleRevocationListExpired
         expr: |
           time() - (

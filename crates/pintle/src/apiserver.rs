@@ -28,6 +28,7 @@ pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
     with_telemetry(options, &warnings, |options| {
         runtime::block_on_multi_thread(async {
             let _certificates = telemetry::watch_certificates();
+            let _access_settings = telemetry::watch_access_settings(values).await;
             let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
             let ready = |address| {
                 tracing::info!(%address, "serving");

@@ -30,6 +30,11 @@ tests:
       - {series: 'pintle_crl_reload_failed{job="etcd", instance="m"}', values: 0x30}
       - {series: 'pintle_crl_number{job="apiserver", instance="a"}', values: 3x30}
       - {series: 'pintle_crl_number{job="apiserver", instance="b"}', values: 3x30}
+      - {series: 'pintle_access_setting_info{job="apiserver", instance="a", flag="token-auth-file", digest="unset"}', values: 1x30}
+      - {series: 'pintle_access_setting_info{job="apiserver", instance="b", flag="token-auth-file", digest="unset"}', values: 1x30}
+      - {series: 'pintle_access_setting_info{job="apiserver", instance="b", flag="client-ca-file", digest="0a1b2c3d"}', values: 1x30}
+      - {series: 'apiserver_encryption_config_controller_last_config_info{job="apiserver", instance="a", hash="1"}', values: 1x30}
+      - {series: 'apiserver_encryption_config_controller_last_config_info{job="apiserver", instance="b", hash="1"}', values: 1x30}
       - {series: 'pintle_crl_next_update_timestamp_seconds{job="apiserver", instance="a"}', values: 86400x30}
       - {series: 'pintle_certificate_expiration_timestamp_seconds{job="etcd", instance="a"}', values: 2678400x30}
       - {series: 'up{job="etcd", instance="m"}', values: 1x30}
@@ -92,6 +97,11 @@ tests:
       - {series: 'pintle_crl_reload_failed{job="etcd", instance="m"}', values: 1x30}
       - {series: 'pintle_crl_number{job="apiserver", instance="a"}', values: 3x30}
       - {series: 'pintle_crl_number{job="apiserver", instance="b"}', values: 2x30}
+      - {series: 'pintle_access_setting_info{job="apiserver", instance="a", flag="token-auth-file", digest="unset"}', values: 1x30}
+      - {series: 'pintle_access_setting_info{job="apiserver", instance="b", flag="token-auth-file", digest="5e6f7a8b"}', values: 1x30}
+      - {series: 'pintle_access_setting_info{job="apiserver", instance="b", flag="client-ca-file", digest="0a1b2c3d"}', values: 1x30}
+      - {series: 'apiserver_encryption_config_controller_last_config_info{job="apiserver", instance="a", hash="1"}', values: 1x30}
+      - {series: 'apiserver_encryption_config_controller_last_config_info{job="apiserver", instance="b", hash="2"}', values: 1x30}
       - {series: 'pintle_crl_next_update_timestamp_seconds{job="apiserver", instance="a"}', values: 60x30}
       - {series: 'pintle_certificate_expiration_timestamp_seconds{job="etcd", instance="a"}', values: 2505600x30}
       - {series: 'up{job="etcd", instance="m"}', values: 0x30}
@@ -166,6 +176,8 @@ tests:
           - {labels: '{alertname="PintleCertificateExpiring"}', value: 1}
           - {labels: '{alertname="PintleRevocationListNotLoaded"}', value: 1}
           - {labels: '{alertname="PintleRevocationListsDiffer"}', value: 1}
+          - {labels: '{alertname="PintleAccessSettingsDiffer"}', value: 1}
+          - {labels: '{alertname="PintleEncryptionKeysDiffer"}', value: 1}
           - {labels: '{alertname="PintleRevocationListExpired"}', value: 1}
           - {labels: '{alertname="PintleEncryptedValuesUnreadable"}', value: 1}
           - {labels: '{alertname="PintleEncryptionFails"}', value: 1}

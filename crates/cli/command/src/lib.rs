@@ -3,6 +3,7 @@
 //!
 //! It knows no command, and defines no flag.
 
+pub mod access_settings;
 pub mod clock;
 pub mod etcd;
 pub mod failure;

@@ -1,10 +1,12 @@
 //! Metrics of this process: one exporter for the API server and the storage, also if both run in one process.
 
+mod access_settings;
 mod certificates;
 mod process;
 #[cfg(test)]
 mod reference;
 
+pub(crate) use access_settings::watch_access_settings;
 pub(crate) use certificates::watch_certificates;
 
 use pintle_raftstore::HISTOGRAMS;

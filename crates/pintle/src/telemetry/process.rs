@@ -22,6 +22,7 @@ pub(super) fn describe() {
     describe_gauge!("process_max_fds", "Maximum number of open file descriptors.");
     describe_gauge!("go_threads", "Threads of the operating system.");
     describe_gauge!("go_goroutines", "Asynchronous tasks (tokio), which correspond to goroutines.");
+    super::access_settings::describe();
     super::certificates::describe();
     pintle_tls::describe_crl_metrics();
 }

@@ -12,9 +12,14 @@ use std::collections::BTreeMap;
 #[test]
 fn metric_reference_is_current() {
     let storage_labels = [node::METRIC_LABELS, storage::health::METRIC_LABELS].concat();
-    let process_labels =
-        [pintle_tls::CRL_METRIC_LABELS, &[(pintle_tls::EXPIRY_METRIC, &super::certificates::LABELS[..])]]
-            .concat();
+    let process_labels = [
+        pintle_tls::CRL_METRIC_LABELS,
+        &[
+            (pintle_tls::EXPIRY_METRIC, &super::certificates::LABELS[..]),
+            (pintle_command::access_settings::METRIC, &super::access_settings::LABELS[..]),
+        ],
+    ]
+    .concat();
     let blocks = [
         "## Metrics of the API server".to_owned(),
         table(pintle_telemetry::describe_metrics, &pintle_telemetry::metric_labels()),
