@@ -303,7 +303,7 @@ archive:
   serviceAccountName: ""
   # Whether the API servers read the archive, for `pintle history` and `pintle undelete`.
   history: true
-  # Their credentials in place of credentialsSecretName. They only list and get.
+  # Their credentials, which only list and get. With credentialsSecretName alone, they don't read the archive.
   historyCredentialsSecretName: ""
   # One writes, and the other takes over.
   replicas: 2

@@ -31,6 +31,7 @@ metadata:
     {{- include "pintle.labels" (list $root "certificates") | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
 spec:
   secretName: {{ index . 1 | quote }}
   issuerRef:

@@ -77,6 +77,26 @@ async fn apiservers_get_the_archive() {
     assert!(has_flag(apiserver, "--archive-url=s3://backups/prod"));
     let secret = &apiserver.items_at(&["envFrom"])[0]["secretRef"];
     assert_eq!((secret.text_at(&["name"]), secret["optional"].as_bool()), ("read", Some(true)));
+
+    let objects = template(&[archive, "--set=archive.credentialsSecretName=write"]).await;
+    let apiserver = container(&objects, APISERVER);
+    assert!(apiserver["envFrom"].is_null() && !has_flag(apiserver, "--archive-url=s3://backups/prod"));
+}
+
+/// Argo CD only renders the chart, and runs the hooks for an upgrade also in its first sync.
+#[tokio::test]
+async fn first_sync_of_argo_cd_waits_for_nothing() {
+    if !cli::is_installed().await {
+        return;
+    }
+    let objects = template(&["--set=events.enabled=true"]).await;
+
+    let annotations = objects.iter().map(|object| &object["metadata"]["annotations"]);
+    let hooks = Vec::from_iter(annotations.filter(|annotations| annotations.get("helm.sh/hook").is_some()));
+    assert_eq!(
+        Vec::from_iter(hooks.iter().map(|hook| hook.text_at(&["argocd.argoproj.io/hook"]))),
+        ["PostSync"; 2]
+    );
 }
 
 #[tokio::test]

@@ -67,7 +67,8 @@
 {{- $_ := set $flags "client-crl-file" "/etc/pintle/crl/crl.pem" }}
 {{- end }}
 {{- $archive := .Values.archive | default dict }}
-{{- $readsArchive := and $archive.enabled $archive.history }}
+{{- /* With the credentials of the archivers, an API server could delete the archive. */}}
+{{- $readsArchive := and $archive.enabled $archive.history (or $archive.historyCredentialsSecretName (not $archive.credentialsSecretName)) }}
 {{- if $readsArchive }}
 {{- $_ := set $flags "archive-url" $archive.url }}
 {{- $_ := set $flags "archive-key-file" "/etc/pintle/archive/archive.key" }}
@@ -120,7 +121,7 @@ spec:
           command: [pintle, apiserver]
           args:
             {{- include "pintle.flags" (list $flags $apiserver.extraArgs) | trim | nindent 12 }}
-          {{- with and $readsArchive ($archive.historyCredentialsSecretName | default $archive.credentialsSecretName) }}
+          {{- with and $readsArchive $archive.historyCredentialsSecretName }}
           envFrom:
             - secretRef: {name: {{ quote . }}, optional: true}
           {{- end }}

@@ -32,6 +32,7 @@ metadata:
     {{- include "pintle.labels" (list . "restore") | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
 data:
   count: {{ $count | quote }}
 {{- end }}

@@ -20,6 +20,9 @@ metadata:
     {{- else }}
     helm.sh/hook: pre-upgrade,test
     {{- end }}
+    # Argo CD can't tell the first sync from an upgrade, and would wait for members that don't exist yet.
+    argocd.argoproj.io/hook: PostSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
     # A failed Job is kept until the next one, for its log.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
