@@ -10,6 +10,7 @@ use crate::package::build;
 use crate::program::{self, cargo};
 use crate::soak;
 use crate::stages::Stages;
+use crate::test_runner::SHAPES;
 use clap::ValueEnum;
 use std::fs::File;
 use std::path::PathBuf;
@@ -40,6 +41,7 @@ impl Args {
 #[derive(Clone, Copy, ValueEnum)]
 enum Run {
     Tests,
+    Shapes,
     Install,
     Model,
     Simulation,
@@ -64,6 +66,11 @@ pub(crate) fn run(args: &Args) -> Outcome {
             // With jemalloc, which `cargo verify` leaves out.
             program::run(cargo(&["test", "--workspace"]).env("PINTLE_LONG_TESTS", "1"))
         }),
+        Run::Shapes => stages.run(
+            "shapes",
+            "run the failed test alone: `PINTLE_TEST_SHAPE=SHAPE cargo tests NAME`",
+            || SHAPES.iter().try_for_each(|shape| program::run(&mut cargo(&["tests", "--shape", shape]))),
+        ),
         Run::Install => {
             let advice = "run the printed command; dependencies may need an exact version";
             stages.run("install", advice, || install::run(&install::Args::default()))

@@ -1,7 +1,7 @@
 //! `cargo verify`: the checks of CI, except `.ci/lint` and `.ci/manual`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > tests > other tests > shapes > cluster > chaos > soak > benchmarks > instructions
+//! format > features > lint and build > catalog > tests > other tests > shape  > cluster > chaos > soak > benchmarks > instructions
 //!                                     in the background: model > simulate               > wire > rustdoc
 //! ```
 //!
@@ -16,7 +16,7 @@ use crate::generated;
 use crate::program::{self, cargo, linting};
 use crate::soak;
 use crate::stages::Stages;
-use crate::test_runner::{QUICK_BUILDS, SHAPES};
+use crate::test_runner::QUICK_BUILDS;
 use std::collections::BTreeSet;
 use std::process::Command;
 
@@ -81,8 +81,9 @@ fn further_builds(stages: &mut Stages) -> Outcome {
 fn other_tests(stages: &mut Stages, args: &Args) -> Outcome {
     stages
         .run("other tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--second-tier"]))))?;
-    stages.run("shapes", "run the failed test alone: `PINTLE_TEST_SHAPE=SHAPE cargo tests NAME`", || {
-        SHAPES.iter().try_for_each(|shape| program::run(linting(&mut cargo(&["tests", "--shape", shape]))))
+    // `cargo xtask long` also has the other shapes.
+    stages.run("shape", "run the failed test alone: `PINTLE_TEST_SHAPE=etcd cargo tests NAME`", || {
+        program::run(linting(&mut cargo(&["tests", "--shape", "etcd"])))
     })?;
     if args.cluster {
         stages.run("cluster", "run `cargo cluster`", cluster)?;
