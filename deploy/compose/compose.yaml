@@ -3,7 +3,7 @@
 x-member: &member
   image: &image pintle:0.5.0
   command: [storage]
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 95s
 
 x-member-settings: &member-settings
@@ -41,6 +41,7 @@ x-apiserver: &apiserver
   - --requestheader-group-headers=X-Remote-Group
   - --requestheader-extra-headers-prefix=X-Remote-Extra-
   - --authorization-mode=Node,RBAC
+  - --enable-admission-plugins=NodeRestriction
   - --service-cluster-ip-range=10.96.0.0/12
   - --service-account-issuer=https://kubernetes.default.svc.cluster.local
   - --service-account-key-file=/pki/sa.pub
@@ -48,10 +49,21 @@ x-apiserver: &apiserver
   # This cluster has no controller manager.
   - --controllers
   - --root-ca-file=/pki/ca.crt
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 95s
+  # Single files, because the directory also has the keys of the CAs.
   volumes:
-  - ./pki:/pki:ro
+  - ./pki/ca.crt:/pki/ca.crt:ro
+  - ./pki/apiserver.crt:/pki/apiserver.crt:ro
+  - ./pki/apiserver.key:/pki/apiserver.key:ro
+  - ./pki/apiserver-etcd-client.crt:/pki/apiserver-etcd-client.crt:ro
+  - ./pki/apiserver-etcd-client.key:/pki/apiserver-etcd-client.key:ro
+  - ./pki/etcd/ca.crt:/pki/etcd/ca.crt:ro
+  - ./pki/front-proxy-ca.crt:/pki/front-proxy-ca.crt:ro
+  - ./pki/front-proxy-client.crt:/pki/front-proxy-client.crt:ro
+  - ./pki/front-proxy-client.key:/pki/front-proxy-client.key:ro
+  - ./pki/sa.key:/pki/sa.key:ro
+  - ./pki/sa.pub:/pki/sa.pub:ro
 
 services:
   storage-1:
@@ -63,7 +75,11 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: https://storage-1:2380
     volumes:
     - storage-1:/var/lib/pintle
-    - ./pki/etcd:/pki:ro
+    - ./pki/etcd/ca.crt:/pki/ca.crt:ro
+    - ./pki/etcd/server.crt:/pki/server.crt:ro
+    - ./pki/etcd/server.key:/pki/server.key:ro
+    - ./pki/etcd/peer.crt:/pki/peer.crt:ro
+    - ./pki/etcd/peer.key:/pki/peer.key:ro
   storage-2:
     <<: *member
     environment:
@@ -73,7 +89,11 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: https://storage-2:2380
     volumes:
     - storage-2:/var/lib/pintle
-    - ./pki/etcd:/pki:ro
+    - ./pki/etcd/ca.crt:/pki/ca.crt:ro
+    - ./pki/etcd/server.crt:/pki/server.crt:ro
+    - ./pki/etcd/server.key:/pki/server.key:ro
+    - ./pki/etcd/peer.crt:/pki/peer.crt:ro
+    - ./pki/etcd/peer.key:/pki/peer.key:ro
   storage-3:
     <<: *member
     environment:
@@ -83,7 +103,11 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: https://storage-3:2380
     volumes:
     - storage-3:/var/lib/pintle
-    - ./pki/etcd:/pki:ro
+    - ./pki/etcd/ca.crt:/pki/ca.crt:ro
+    - ./pki/etcd/server.crt:/pki/server.crt:ro
+    - ./pki/etcd/server.key:/pki/server.key:ro
+    - ./pki/etcd/peer.crt:/pki/peer.crt:ro
+    - ./pki/etcd/peer.key:/pki/peer.key:ro
   apiserver-1:
     <<: *apiserver
     ports:

@@ -42,7 +42,9 @@ use cli::CliCommand;
 use pintle_command::errln;
 use pintle_command::failure::Failure;
 use pintle_command::terminal;
-use pintle_tools::{ctl, encryption, history, init, install, revert, top, trace, undelete};
+use pintle_tools::{
+    ctl, encryption, history, init, install, kubeconfig, restore, revert, top, trace, undelete,
+};
 use std::process::ExitCode;
 
 pub use dev::in_process::{InProcess, serve_in_process};
@@ -73,8 +75,10 @@ fn run(command: CliCommand) -> Result<(), Failure> {
     match command {
         CliCommand::Print(text) => terminal::print(&text),
         CliCommand::Dev(args) => dev::run(&args),
-        CliCommand::Init(args) => init::run(&args),
+        CliCommand::Init(args) => init::run(&args, preflight::errors_of_start),
         CliCommand::Install(args) => install::run(&args),
+        CliCommand::Kubeconfig(args) => kubeconfig::run(&args),
+        CliCommand::Restore(args) => restore::run(&args),
         CliCommand::Envtest(args) => envtest::run(&args),
         CliCommand::Apiserver(flags) => apiserver::run(&flags),
         CliCommand::Preflight(args) => preflight::run(&args),

@@ -2,7 +2,7 @@
 //! namespace.
 
 use super::machine::Machine;
-use super::{has_openssl, read};
+use super::read;
 use pintle_meta::Value;
 use pintle_schema::yaml;
 
@@ -17,16 +17,15 @@ const HOSTS: [(&str, &str); 5] = [
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn services_form_a_cluster() {
-    if !has_openssl() {
-        return;
-    }
-
     let mut machine = Machine::new(&HOSTS.map(|(_, address)| address)).await;
     let file = yaml::parse(read("compose/compose.yaml").as_bytes()).unwrap().value;
 
     for (name, address) in HOSTS {
         let service = file.at(&["services", name]).unwrap();
         let volumes: Vec<(String, &str)> = volumes(service, &machine, name);
+        let has_authority =
+            |(path, _): &(String, &str)| path.ends_with("ca.key") || std::path::Path::new(path).is_dir();
+        assert!(!volumes.iter().any(has_authority), "{name} may get the key of a CA: {volumes:?}");
         let adapt = |text: &str| {
             let mut text = machine.with_ports(text).replace("0.0.0.0", address);
             for (host, address) in HOSTS {

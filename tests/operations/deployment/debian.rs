@@ -34,7 +34,6 @@ async fn package_has_all_files_and_no_lint() {
         "./etc/pintle/storage.env",
         "./usr/share/doc/pintle/CHANGELOG.md.gz",
         "./usr/share/doc/pintle/SECURITY.md.gz",
-        "./usr/share/pintle/certificates.sh",
         "./usr/share/pintle/monitoring/dashboard.json",
         "./usr/share/pintle/monitoring/prometheus.yml",
         "./usr/share/pintle/monitoring/rules.yaml",
@@ -100,7 +99,7 @@ async fn package_is_installed_disabled_and_removal_keeps_data() {
     assert!(!root.join("etc/systemd/system/multi-user.target.wants").exists(), "a unit is enabled");
 
     let settings = root.join("etc/pintle/storage.env");
-    upgrade_does_not_turn_history_on(&root, &package).await;
+    upgrade_announces_new_history_and_edits_no_file(&root, &package).await;
     let data = root.join("var/lib/pintle/storage");
     fs::write(&settings, "ETCD_NAME=changed\n").unwrap();
     fs::create_dir_all(&data).unwrap();
@@ -108,60 +107,23 @@ async fn package_is_installed_disabled_and_removal_keeps_data() {
     dpkg(&root, &["--install", package.to_str().unwrap()]).await;
     assert_eq!(fs::read_to_string(&settings).unwrap(), "ETCD_NAME=changed\n");
 
-    front_proxy_is_added_once(&root, &package).await;
-
     dpkg(&root, &["--remove", "pintle"]).await;
     assert!(!root.join("usr/bin/pintle").exists() && settings.exists());
     dpkg(&root, &["--purge", "pintle"]).await;
     assert!(!settings.exists() && data.join("member.json").exists());
 }
 
-/// An upgrade completes the certificates that the new `apiserver.env` needs, and replaces none.
-async fn front_proxy_is_added_once(root: &Path, package: &Path) {
+async fn upgrade_announces_new_history_and_edits_no_file(root: &Path, package: &Path) {
     let install = ["--install", package.to_str().unwrap()];
-    let pki = root.join("etc/pintle/pki");
-    assert_eq!(fs::read_dir(&pki).unwrap().count(), 0, "a new machine gets its certificates from elsewhere");
-
-    fs::write(pki.join("apiserver.crt"), "of the administrator").unwrap();
-    dpkg(root, &install).await;
-    for (file, mode) in [
-        ("front-proxy-ca.crt", 0o640),
-        ("front-proxy-ca.key", 0o600),
-        ("front-proxy-client.crt", 0o640),
-        ("front-proxy-client.key", 0o640),
-    ] {
-        assert_eq!(pki.join(file).metadata().unwrap().permissions().mode() & 0o777, mode, "{file}");
-    }
-    assert_eq!(fs::read_dir(&pki).unwrap().count(), 5);
-
-    let key = fs::read(pki.join("front-proxy-client.key")).unwrap();
-    fs::remove_file(pki.join("front-proxy-ca.crt")).unwrap();
-    let warnings = dpkg(root, &install).await;
-    assert!(warnings.contains("front-proxy-ca.crt is missing"), "{warnings}");
-    assert!(fs::read(pki.join("front-proxy-client.key")).unwrap() == key, "the key was replaced");
-}
-
-async fn upgrade_does_not_turn_history_on(root: &Path, package: &Path) {
-    let install = ["--install", package.to_str().unwrap()];
-    let is_on = || {
-        fs::read_to_string(root.join("etc/pintle/storage.env"))
-            .unwrap()
-            .contains("\nETCD_HISTORY_RETENTION=24h")
-    };
-    dpkg(root, &install).await;
-    assert!(is_on());
+    let settings = || fs::read_to_string(root.join("etc/pintle/storage.env")).unwrap();
+    let before = settings();
+    assert!(!dpkg(root, &install).await.contains("deleted Secrets stay"));
 
     let status = root.join("var/lib/dpkg/status");
     let earlier = fs::read_to_string(&status)
         .unwrap()
         .replace(concat!("Version: ", env!("CARGO_PKG_VERSION")), "Version: 0.3.0");
     fs::write(&status, &earlier).unwrap();
-    dpkg(root, &install).await;
-    assert!(!is_on());
-
-    let settings = root.join("etc/pintle/storage.env");
-    fs::write(&settings, fs::read_to_string(&settings).unwrap() + "ETCD_HISTORY_RETENTION=24h\n").unwrap();
-    fs::write(&status, earlier).unwrap();
-    dpkg(root, &install).await;
-    assert!(is_on(), "the operator's own line was disabled");
+    assert!(dpkg(root, &install).await.contains("deleted Secrets stay"));
+    assert_eq!(settings(), before);
 }

@@ -1,7 +1,7 @@
 //! Static Pods in kubeadm's layout.
 
 use super::machine::Machine;
-use super::{has_openssl, read};
+use super::read;
 use crate::support::{deploy, run};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
@@ -43,10 +43,6 @@ fn start(machine: &mut Machine, name: &str, node: &str, overrides: &[String]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn static_pods_form_a_control_plane() {
-    if !has_openssl() {
-        return;
-    }
-
     let mut machine = Machine::new(&[NODE]).await;
     for name in ["etcd", "kube-apiserver"] {
         start(&mut machine, name, NODE, &[]);
@@ -65,10 +61,6 @@ async fn static_pods_form_a_control_plane() {
 /// `kubeadm join` adds the storage member of the new node as a learner, writes its manifest, and promotes it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn storage_member_of_another_node_joins_as_learner() {
-    if !has_openssl() {
-        return;
-    }
-
     let mut machine = Machine::new(&[NODE, OTHER_NODE]).await;
     start(&mut machine, "etcd", NODE, &[]);
 
@@ -155,52 +147,4 @@ async fn data_of_etcd_is_rejected() {
     assert_eq!(ended.code, Some(1));
     assert!(ended.stderr.contains("is the data directory of an etcd"), "{ended:#?}");
     assert!(ended.stderr.contains("pintle ctl snapshot restore"), "{ended:#?}");
-}
-
-#[tokio::test]
-async fn renewal_loses_no_key_that_is_in_use() {
-    if !has_openssl() {
-        return;
-    }
-
-    let directory = Directory::new();
-    let path = |name: &str| directory.path().join("pki").join(name).display().to_string();
-    let create =
-        async || run(deploy("certificates.sh"), &[directory.path().to_str().unwrap(), "10.0.0.1"]).await;
-    create().await.assert_success();
-
-    std::fs::remove_file(path("ca.crt")).unwrap();
-    create().await.assert_success();
-    run("openssl", &["verify", "-CAfile", &path("ca.crt"), &path("admin.crt")]).await.assert_success();
-
-    // Without the key of the CA, each attempt fails.
-    let key = std::fs::read(path("apiserver.key")).unwrap();
-    std::fs::remove_file(path("ca.key")).unwrap();
-    std::fs::remove_file(path("apiserver.crt")).unwrap();
-    for _ in 0..2 {
-        assert_eq!(create().await.code, Some(1));
-    }
-    assert_eq!(std::fs::read(path("apiserver.key")).unwrap(), key);
-}
-
-#[tokio::test]
-async fn certificates_are_kept_when_the_script_runs_again() {
-    if !has_openssl() {
-        return;
-    }
-
-    let directory = Directory::new();
-    let target = directory.path().to_str().unwrap();
-    let read = |name: &str| std::fs::read(directory.path().join("pki").join(name)).unwrap();
-    run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await.assert_success();
-    let authority = read("ca.crt");
-    let server = read("apiserver.crt");
-
-    std::fs::remove_file(directory.path().join("pki/apiserver.crt")).unwrap();
-    run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await.assert_success();
-    assert_eq!(read("ca.crt"), authority);
-    assert_ne!(read("apiserver.crt"), server);
-
-    let usage = run(deploy("certificates.sh"), &[target]).await;
-    assert!(usage.code == Some(2) && usage.stderr.contains("DIRECTORY HOST..."), "{usage:#?}");
 }

@@ -1,7 +1,7 @@
 //! Stand-in for the machines that files in `deploy/` are written for: other directories, addresses and ports
 //! replace theirs.
 
-use crate::support::{deploy, probe_http, probe_https, run};
+use crate::support::{probe_http, probe_https, run};
 use pintle_launcher::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
@@ -44,7 +44,9 @@ impl Machine {
 
         let directory = Directory::new();
         let target = directory.path().to_str().unwrap();
-        run(deploy("certificates.sh"), &[&[target], hosts].concat()).await.assert_success();
+        run(pintle(), &[&["init", "--directory", target, "--certificates-for"], hosts].concat())
+            .await
+            .assert_success();
 
         let [client, peer, metrics, api] = free_ports(4).unwrap()[..] else { panic!("four ports") };
         Machine { running: Vec::new(), directory, ports: Ports { client, peer, metrics, api } }

@@ -3,6 +3,7 @@
 mod compose;
 mod debian;
 mod image;
+mod init;
 mod kubeadm;
 mod licenses;
 mod machine;
@@ -35,15 +36,6 @@ async fn build_packages(command: &str, binary: &str, output: &Directory) {
 /// Text of a file in `deploy/`.
 fn read(name: &str) -> String {
     std::fs::read_to_string(deploy(name)).unwrap()
-}
-
-/// Whether openssl, which `certificates.sh` runs, is installed; prints `SKIPPED` if not.
-fn has_openssl() -> bool {
-    let is_installed = std::process::Command::new("openssl").arg("version").output().is_ok();
-    if !is_installed {
-        pintle_tests::skip("install openssl");
-    }
-    is_installed
 }
 
 /// Whether this machine has the licences that go into packages; prints `SKIPPED` if not.

@@ -1,7 +1,7 @@
 //! Units and their environment files.
 
 use super::machine::Machine;
-use super::{has_openssl, read};
+use super::read;
 use crate::support::run;
 use pintle_tests::program::exists;
 use pintle_tests::{Directory, pintle};
@@ -81,10 +81,6 @@ fn environment(name: &str) -> BTreeMap<String, String> {
 /// Starts both services with the settings that packages install.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn services_start_with_the_installed_settings() {
-    if !has_openssl() {
-        return;
-    }
-
     let mut machine = Machine::new(&["127.0.0.1"]).await;
     let adapt = |text: &str| machine.with_ports(text).replace("/etc/pintle", &machine.text(""));
 

@@ -2,7 +2,7 @@
 
 use super::cli::template;
 use super::pods::{Node, Pod};
-use crate::support::{deploy, run};
+use crate::support::run;
 use pintle_launcher::free_ports;
 use pintle_meta::Value;
 use pintle_testkit::eventually;
@@ -196,13 +196,14 @@ const SECRETS: [(&str, &[(&str, &str)]); 10] = [
     ),
 ];
 
-/// Secrets for the pods of the chart, created from `deploy/certificates.sh` as docs/install/helm.md says.
+/// Secrets for the pods of the chart, created from `pintle init --certificates-for` as docs/install/helm.md says.
 ///
 /// Creates all Secrets on the node.
 async fn create_secrets(node: &Node) {
     let directory = Directory::new();
-    let arguments = [directory.path().to_str().unwrap(), "127.0.0.1"];
-    run(deploy("certificates.sh"), &[&arguments[..], &HOSTS].concat()).await.assert_success();
+    let arguments =
+        ["init", "--directory", directory.path().to_str().unwrap(), "--certificates-for", "127.0.0.1"];
+    run(pintle_tests::pintle(), &[&arguments[..], &HOSTS].concat()).await.assert_success();
 
     for (name, files) in SECRETS {
         for (key, file) in files {

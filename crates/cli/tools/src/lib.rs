@@ -2,7 +2,7 @@
 //! `trace`, `undelete` and the `load` of `pintle dev` of its API servers. Each command has its arguments, its examples and
 //! `run`; `pintle` parses the command line, and calls it.
 //!
-//! `init` and `install` set up the machines of a cluster. No command runs a server in its own process.
+//! `init` and `install` set up the machines of a cluster, and `kubeconfig` and `restore` do chores there. No command runs a server in its own process.
 #![deny(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -18,7 +18,7 @@ pub mod manifests;
 pub mod top;
 pub mod trace;
 
-pub use setup::{init, install};
+pub use setup::{init, install, kubeconfig, restore};
 pub use undo::{revert, undelete};
 
 mod api_client;

@@ -16,6 +16,8 @@ use pintle_tools::encryption::{self, EncryptionArgs};
 use pintle_tools::history::{self, HistoryArgs};
 use pintle_tools::init::{self, InitArgs};
 use pintle_tools::install::{self, InstallArgs};
+use pintle_tools::kubeconfig::{self, KubeconfigArgs};
+use pintle_tools::restore::{self, RestoreArgs};
 use pintle_tools::revert::{self, RevertArgs};
 use pintle_tools::top::{self, TopArgs};
 use pintle_tools::trace::{self, TraceArgs};
@@ -52,7 +54,7 @@ pub(super) fn command(flags: &FlagTable) -> Command {
         .subcommands(subcommands(flags))
 }
 
-fn subcommands(flags: &FlagTable) -> [Command; 16] {
+fn subcommands(flags: &FlagTable) -> [Command; 18] {
     [
         subcommand::<DevArgs>("dev")
             .about("Run a development server with generated certificates and kubeconfig")
@@ -64,8 +66,14 @@ fn subcommands(flags: &FlagTable) -> [Command; 16] {
             .about("Create or renew the certificates and settings of a control plane, with one bundle for each machine")
             .after_help(init::EXAMPLES),
         subcommand::<InstallArgs>("install")
-            .about("Set up this machine from its bundle, and start its services with systemd")
+            .about("Set up this machine from its bundle, for kubeadm or with services of systemd")
             .after_help(install::EXAMPLES),
+        subcommand::<KubeconfigArgs>("kubeconfig")
+            .about("Write a short-lived kubeconfig for a person, with the CA of `pintle init`")
+            .after_help(kubeconfig::EXAMPLES),
+        subcommand::<RestoreArgs>("restore")
+            .about("Replace the data of an installed machine with a snapshot, or with a time of its history")
+            .after_help(restore::EXAMPLES),
         short_help::with_only(short_help::APISERVER, flags::command(flags)),
         subcommand::<PreflightArgs>("preflight")
             .about(

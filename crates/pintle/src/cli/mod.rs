@@ -30,6 +30,8 @@ use pintle_tools::encryption::EncryptionArgs;
 use pintle_tools::history::HistoryArgs;
 use pintle_tools::init::InitArgs;
 use pintle_tools::install::InstallArgs;
+use pintle_tools::kubeconfig::KubeconfigArgs;
+use pintle_tools::restore::RestoreArgs;
 use pintle_tools::revert::RevertArgs;
 use pintle_tools::top::TopArgs;
 use pintle_tools::trace::TraceArgs;
@@ -48,6 +50,10 @@ pub(crate) enum CliCommand {
     Init(Box<InitArgs>),
     /// `pintle install`.
     Install(InstallArgs),
+    /// `pintle kubeconfig`.
+    Kubeconfig(KubeconfigArgs),
+    /// `pintle restore`.
+    Restore(RestoreArgs),
     /// `pintle envtest`.
     Envtest(EnvtestArgs),
     /// `pintle apiserver`, or `kube-apiserver`.
@@ -154,6 +160,8 @@ fn of_matches(
         Some(("dev", matches)) => CliCommand::Dev(args(matches)?),
         Some(("init", matches)) => CliCommand::Init(Box::new(args(matches)?)),
         Some(("install", matches)) => CliCommand::Install(args(matches)?),
+        Some(("kubeconfig", matches)) => CliCommand::Kubeconfig(args(matches)?),
+        Some(("restore", matches)) => CliCommand::Restore(args(matches)?),
         Some(("envtest", matches)) => CliCommand::Envtest(args(matches)?),
         Some(("apiserver", matches)) => apiserver(FlagValues::read(flags, matches)?)?,
         Some(("preflight", matches)) => CliCommand::Preflight(args(matches)?),

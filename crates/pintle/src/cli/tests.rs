@@ -180,8 +180,8 @@ fn examples_are_valid_command_lines() {
     assert!(examples.len() > 40, "{examples:#?}");
 
     for example in examples {
-        let words = example.split_whitespace().filter(|word| *word != "...");
-        if let Err(failure) = read(words.map(OsString::from)) {
+        let words = pintle_call(example).expect(example);
+        if let Err(failure) = read(words.into_iter().map(OsString::from)) {
             panic!("{example}: {failure}");
         }
     }
@@ -224,6 +224,7 @@ fn commands_of_the_manual_are_valid_command_lines() {
     for page in pages() {
         let mut text =
             std::fs::read_to_string(&page).unwrap().replace("\\\n", " ").replace("$IP", "10.0.0.1");
+        text = text.replace("$storage", "storage.test").replace("$events", "events.test");
         // The parser would take these arguments from the variable, which a test can't set for its own process.
         if text.contains("export PINTLE_ARCHIVE=") {
             text = text.replace("archive run", "archive run archive");

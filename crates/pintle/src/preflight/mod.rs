@@ -111,6 +111,23 @@ pub(crate) fn run(args: &PreflightArgs) -> Result<(), Failure> {
     report.verdict(args.allow_warnings)
 }
 
+/// The errors with which an API server would refuse to start with these flags, for `pintle init`.
+///
+/// # Errors
+/// If no thread can be started.
+pub(crate) fn errors_of_start(flags: &[String]) -> Result<Vec<String>, Failure> {
+    let report = on_large_stack(|| {
+        let mut report = Report::default();
+        if let Some(options) = Flags::read(flags, &mut report).check(&mut report) {
+            dry_run::check(options, &mut report)?;
+        }
+        Ok(report)
+    })?;
+
+    let errors = report.findings.into_iter().filter(|finding| finding.severity == report::Severity::Error);
+    Ok(errors.map(|finding| finding.message).collect())
+}
+
 /// Commands in the arguments, of which exactly one is that of an API server.
 fn commands(args: &PreflightArgs) -> Result<Vec<ContainerCommand>, Failure> {
     let mut commands = Vec::new();

@@ -127,7 +127,9 @@ pub fn check_replaceable(path: &Path) -> Result<(), Failure> {
 
 /// Temporary path, unique to this process.
 fn temporary(path: &Path) -> PathBuf {
-    let mut name = path.file_name().unwrap_or_default().to_owned();
+    // A kubelet starts each file in its directory of manifests, unless the name begins with a dot.
+    let mut name = std::ffi::OsString::from(".");
+    name.push(path.file_name().unwrap_or_default());
     name.push(format!(".{}.new", std::process::id()));
     path.with_file_name(name)
 }

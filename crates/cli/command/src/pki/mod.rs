@@ -18,7 +18,7 @@ pub use authority::{
 pub use certificate_spec::CertificateSpec;
 pub use file::{check_replaceable, create_private, make_directory, write_as, write_atomically};
 pub use inspect::{CertificateInfo, certificates, is_signed_by};
-pub use revoke::{CertificateSource, Revocation, RevocationSummary, Revoked, revoke};
+pub use revoke::{CertificateSource, Revocation, RevocationSummary, Revoked, revoke, with_revoked};
 
 use crate::clock;
 use crate::failure::Failure;

@@ -3,12 +3,14 @@
 use super::file;
 use crate::failure::{Failure, failed};
 use pintle_x509::{Certificate, CertificateFile, PrivateKey, RevocationFile, Subject};
+use std::fmt;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
 const CERTIFICATE_HELP: &str = "name a PEM file with a certificate";
+const KEY_HELP: &str = "pass the private key of the CA as --issuer-key";
 const KUBECONFIG_HELP: &str = "nothing was revoked; pass the CA of that user. If the file has users of several \
                                clusters, `kubectl config view --minify --flatten --context NAME` writes one of them";
 
@@ -51,6 +53,28 @@ pub struct Revoked {
     pub subject: Option<Subject>,
 }
 
+impl fmt::Display for Revoked {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let serial: String = self.serial_number.iter().map(|byte| format!("{byte:02X}")).collect();
+        match &self.subject {
+            Some(subject) if subject.organizations.is_empty() => {
+                write!(formatter, "{:?}, serial={serial}", subject.common_name)
+            }
+            Some(subject) => {
+                write!(
+                    formatter,
+                    "{:?} in the groups {:?}, serial={serial}",
+                    subject.common_name, subject.organizations
+                )
+            }
+            None => write!(
+                formatter,
+                "serial={serial}; without its certificate, nothing shows that the CA has issued it"
+            ),
+        }
+    }
+}
+
 /// State of a file with revocation lists, as the metrics of a server show it.
 #[derive(Debug)]
 pub struct RevocationSummary {
@@ -72,7 +96,9 @@ pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<Revocat
     let path = revocation.issuer;
     let content = fs::read(path).map_err(|error| Failure::file(path, &error, CERTIFICATE_HELP))?;
     let authorities = certificates(path, &content)?;
-    let (issuer, key) = find_issuer(&authorities, revocation.issuer_key)?;
+    let key = fs::read(revocation.issuer_key)
+        .map_err(|error| Failure::file(revocation.issuer_key, &error, KEY_HELP))?;
+    let (issuer, key) = find_issuer(&authorities, &key, revocation.issuer_key)?;
 
     let by_number = revocation.serial_numbers.into_iter();
     let mut named: Vec<Revoked> =
@@ -99,13 +125,7 @@ pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<Revocat
         }
     };
 
-    // With the certificates of its issuers, the file can be verified without other files.
-    for authority in &authorities {
-        if !crl.certificates.iter().any(|known| known.der == authority.der) {
-            crl.certificates.push(authority.clone());
-        }
-    }
-    crl.verify(&crl.certificates).map_err(|error| damaged(revocation.crl, &error))?;
+    verify(&mut crl, &authorities, revocation.crl)?;
 
     let is_changed = crl
         .revoke(issuer, &key, &serial_numbers, revocation.is_undo, now.unix_timestamp())
@@ -123,14 +143,50 @@ pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<Revocat
     })
 }
 
-/// The CA among `authorities` whose private key is in the file, and that key.
+/// The same in memory: returns the new text of the file at `path`, whose present one is `list`. The CA and its key are in PEM.
+///
+/// # Errors
+/// If the list is damaged, or the CA has not signed a certificate.
+pub fn with_revoked(
+    path: &Path,
+    list: Option<&str>,
+    authority: &str,
+    key: &str,
+    sources: &[CertificateSource],
+    now: OffsetDateTime,
+) -> Result<(String, Vec<Revoked>), Failure> {
+    let authorities = certificates(path, authority.as_bytes())?;
+    let (issuer, key) = find_issuer(&authorities, key.as_bytes(), path)?;
+    let named: Vec<Revoked> =
+        sources.iter().map(|source| issued_certificate(source, issuer)).collect::<Result<_, _>>()?;
+
+    let parsed = list.map(|text| RevocationFile::parse(text.as_bytes())).transpose();
+    let mut crl = parsed.map_err(|error| damaged(path, &error))?.unwrap_or_default();
+    verify(&mut crl, &authorities, path)?;
+
+    let serial_numbers = Vec::from_iter(named.iter().map(|revoked| revoked.serial_number.clone()));
+    crl.revoke(issuer, &key, &serial_numbers, false, now.unix_timestamp()).map_err(failed)?;
+    Ok((String::from_utf8(crl.encode()).map_err(failed)?, named))
+}
+
+/// Adds the certificates of the issuers, with which the file can be verified without other files.
+fn verify(crl: &mut RevocationFile, authorities: &[Certificate], path: &Path) -> Result<(), Failure> {
+    for authority in authorities {
+        if !crl.certificates.iter().any(|known| known.der == authority.der) {
+            crl.certificates.push(authority.clone());
+        }
+    }
+    crl.verify(&crl.certificates).map(drop).map_err(|error| damaged(path, &error))
+}
+
+/// The CA among `authorities` whose private key is in `text`, and that key. `path` is for errors.
 fn find_issuer<'a>(
     authorities: &'a [Certificate],
+    text: &[u8],
     path: &Path,
 ) -> Result<(&'a Certificate, PrivateKey), Failure> {
-    let help = "pass the private key of the CA as --issuer-key";
-    let text = fs::read(path).map_err(|error| Failure::file(path, &error, help))?;
-    let keys = PrivateKey::of_file(&text).map_err(|error| invalid(path, &error, help))?;
+    let help = KEY_HELP;
+    let keys = PrivateKey::of_file(text).map_err(|error| invalid(path, &error, help))?;
 
     let found = keys.into_iter().find_map(|key| {
         let issuer = authorities.iter().find(|authority| authority.key == key.public)?;

@@ -1,4 +1,4 @@
-//! `alarm`: lists and disarms alarms, which make members reject writes.
+//! `alarm`: lists, raises and disarms alarms, which make members reject writes.
 
 use super::cluster::Cluster;
 use super::print::{Fields, Format, Header, Table, json, outln};
@@ -48,6 +48,20 @@ pub(super) async fn disarm(cluster: &Cluster, format: Format) -> Result<(), Fail
     }
 
     print(header, disarmed, format);
+    Ok(())
+}
+
+/// Raises CORRUPT for the member that is asked. etcd applies it from its log, so all members stop at the same revision.
+pub(super) async fn freeze(cluster: &Cluster, format: Format) -> Result<(), Failure> {
+    let mut connection = cluster.connect_any().await?;
+    let listed =
+        connection.call(async |member| member.maintenance.alarm(AlarmRequest::default()).await).await?;
+
+    let member_id = listed.header.map_or(0, |header| header.member_id);
+    let request =
+        AlarmRequest { action: AlarmAction::Activate.into(), member_id, alarm: AlarmType::Corrupt.into() };
+    let raised = connection.call(async |member| member.maintenance.alarm(request).await).await?;
+    print(Header::of(raised.header.as_ref()), raised.alarms, format);
     Ok(())
 }
 

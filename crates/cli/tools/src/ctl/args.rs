@@ -216,6 +216,8 @@ pub(super) enum AlarmCommand {
     List,
     /// Disarm all alarms
     Disarm,
+    /// Raise the alarm CORRUPT, so that etcd rejects all reads and writes, and all its members save equal snapshots
+    Freeze,
 }
 
 /// Subcommands of `endpoint`.

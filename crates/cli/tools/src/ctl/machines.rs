@@ -1,4 +1,4 @@
-//! The change of members behind `pintle init --add` and `--remove`.
+//! The change of members behind `pintle init --add` and `--remove`, and behind `pintle install` for kubeadm.
 
 use super::cluster::{Cluster, WithoutQuorum};
 use pintle_command::failure::Failure;
@@ -49,10 +49,13 @@ impl MemberChange {
         if is_dry_run {
             return Ok(());
         }
+        self.apply(&cluster).await
+    }
 
+    async fn apply(&self, cluster: &Cluster) -> Result<(), Failure> {
         let deadline = Instant::now() + RETRY_FOR;
         loop {
-            match self.attempt(&cluster).await {
+            match self.attempt(cluster).await {
                 Err(_) if Instant::now() < deadline => sleep(RETRY_INTERVAL).await,
                 outcome => return outcome,
             }
@@ -75,4 +78,25 @@ impl MemberChange {
         }
         Ok(())
     }
+}
+
+/// Removes the member with this peer URL. Returns whether there was one.
+pub(crate) async fn remove_member_at(
+    peer_url: &str,
+    endpoints: &[String],
+    tls: TlsFiles,
+    is_dry_run: bool,
+) -> Result<bool, Failure> {
+    let _spinner = spinner("asking the storage members");
+    let cluster = Cluster::with_tls(endpoints, tls.clone(), REQUEST_TIMEOUT)?;
+    let members = cluster.connect_best().await?.member_list(WithoutQuorum::Fail).await?.members;
+
+    let exists = members.iter().flat_map(|member| &member.peer_ur_ls).any(|url| url == peer_url);
+    if exists && !is_dry_run {
+        let removed = Some(peer_url.to_owned());
+        MemberChange { endpoints: endpoints.to_vec(), staying: Vec::new(), tls, removed, added: None }
+            .apply(&cluster)
+            .await?;
+    }
+    Ok(exists)
 }

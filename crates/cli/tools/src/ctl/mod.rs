@@ -43,11 +43,15 @@ mod unsupported;
 mod watch;
 
 pub use archive::StartTelemetry;
+pub(crate) use archive::restore::save_moment;
 pub use args::CtlArgs;
 pub use certs::RenewCertificates;
 pub use etcdctl_syntax::normalize;
-pub(crate) use machines::MemberChange;
+pub(crate) use machines::{MemberChange, remove_member_at};
 pub use move_resources::Transfer;
+pub(crate) use progress::of_stages as show_stages;
+pub(crate) use revoke::read_certificates;
+pub(crate) use scratch_dir::ScratchDir;
 
 use args::{AlarmCommand, CtlCommand, EndpointCommand, MemberCommand, SnapshotCommand};
 use cluster::Cluster;
@@ -140,6 +144,7 @@ async fn run_command(
         CtlCommand::Snapshot(SnapshotCommand::Rotate(args)) => rotate::run(cluster, args).await,
         CtlCommand::Alarm(AlarmCommand::List) => alarm::list(cluster, format).await,
         CtlCommand::Alarm(AlarmCommand::Disarm) => alarm::disarm(cluster, format).await,
+        CtlCommand::Alarm(AlarmCommand::Freeze) => alarm::freeze(cluster, format).await,
         CtlCommand::Defrag(args) => defrag::defrag(cluster, *args).await,
         CtlCommand::Auth(command) => auth::auth(cluster, *command, format).await,
         CtlCommand::User(command) => auth::user(cluster, command, format).await,

@@ -42,7 +42,7 @@ impl Progress {
 }
 
 /// Callback for an operation on a backup, with a bar of its own.
-pub(super) fn of_stages() -> impl FnMut(Stage, u64, u64) {
+pub(crate) fn of_stages() -> impl FnMut(Stage, u64, u64) {
     let mut progress = Progress::new();
     move |stage, done, total| progress.show_stage(stage, done, total)
 }

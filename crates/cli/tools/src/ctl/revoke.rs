@@ -5,7 +5,7 @@ use clap::Args;
 use pintle_command::clock;
 use pintle_command::errln;
 use pintle_command::failure::Failure;
-use pintle_command::pki::{self, CertificateSource, Revocation, RevocationSummary, Revoked};
+use pintle_command::pki::{self, CertificateSource, Revocation, RevocationSummary};
 use pintle_command::terminal::printable;
 use pintle_meta::{Value, base64};
 use pintle_schema::yaml;
@@ -74,7 +74,7 @@ pub(super) fn run(args: &RevokeArgs) -> Result<(), Failure> {
 
     let verb = if args.undo { "No longer revoked" } else { "Revoked" };
     for certificate in &named {
-        outln!("{verb}: {}", printable(&describe(certificate)));
+        outln!("{verb}: {}", printable(&certificate.to_string()));
     }
 
     let state = if is_changed { "written" } else { "unchanged" };
@@ -83,20 +83,8 @@ pub(super) fn run(args: &RevokeArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn describe(revoked: &Revoked) -> String {
-    let serial: String = revoked.serial_number.iter().map(|byte| format!("{byte:02X}")).collect();
-    match &revoked.subject {
-        Some(subject) if subject.organizations.is_empty() => {
-            format!("{:?}, serial={serial}", subject.common_name)
-        }
-        Some(subject) => {
-            format!("{:?} in the groups {:?}, serial={serial}", subject.common_name, subject.organizations)
-        }
-        None => format!("serial={serial}; without its certificate, nothing shows that the CA has issued it"),
-    }
-}
-
-fn read_certificates(path: &Path) -> Result<Vec<CertificateSource>, Failure> {
+/// The certificates in a file, or those of all users of a kubeconfig.
+pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateSource>, Failure> {
     let content = std::fs::read(path).map_err(|error| Failure::file(path, &error, FILE_HELP))?;
     let kubeconfig = yaml::parse(&content).map(|parsed| parsed.value).unwrap_or_default();
     if kubeconfig.get("users").is_none() {

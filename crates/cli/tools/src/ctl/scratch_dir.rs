@@ -16,14 +16,14 @@ const HELP: &str = "choose a writable directory with --scratch";
 
 /// Temporary directory that is removed when dropped.
 #[derive(Debug)]
-pub(super) struct ScratchDir(PathBuf);
+pub(crate) struct ScratchDir(PathBuf);
 
 impl ScratchDir {
     /// Creates a directory in `parent`, with mode 0700 regardless of the umask.
     ///
     /// # Errors
     /// If it can't be created.
-    pub(super) fn make(parent: &Path) -> Result<ScratchDir, Failure> {
+    pub(crate) fn make(parent: &Path) -> Result<ScratchDir, Failure> {
         for number in 0..NAMES {
             let path = parent.join(format!("pintle-scratch-{}-{number}", std::process::id()));
             match DirBuilder::new().mode(0o700).create(&path) {
@@ -36,12 +36,12 @@ impl ScratchDir {
     }
 
     /// Path of the directory.
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.0
     }
 
     /// Removes the directory, even while another thread still writes to it.
-    pub(super) fn remove(&self) {
+    pub(crate) fn remove(&self) {
         for _ in 0..REMOVALS {
             match fs::remove_dir_all(&self.0) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -1,15 +1,21 @@
 //! The files of one machine in one file. Its first line has the format and a checksum, and the rest is JSON.
 
 use super::changes::read;
-use super::cluster::Membership;
+use super::cluster::{Installation, Membership};
+use super::flags::{Digests, Flags};
 use super::host::Host;
-use super::layout::{OF_MACHINE, PERMANENT, Pair, SETTINGS, STORAGE_ENV};
+use super::issued::Issued;
+use super::layout::{
+    self, APISERVER_ENV, APISERVER_FLAGS, ARCHIVE_ENV, AUDIT_POLICY, AUTHORITIES, KUBEADM_INIT, KUBEADM_JOIN,
+    Pair, SERVER_DIRECTORIES, STORAGE_ENV, TOKEN_PUBLIC_KEY, is_own_file, is_plain_name,
+};
 use super::settings::set_membership;
 use aws_lc_rs::digest::{SHA256, digest};
+use pintle_command::access_settings;
 use pintle_command::failure::Failure;
 use pintle_meta::base64;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 const MAGIC: &str = "pintle-bundle ";
@@ -23,9 +29,16 @@ pub(super) struct Bundle {
     pub(super) host: Host,
     pub(super) machines: Vec<Host>,
     pub(super) membership: Membership,
+    #[serde(default)]
+    pub(super) installation: Installation,
+    /// Empty in a bundle of 0.4.
+    #[serde(default)]
+    pub(super) kubernetes_version: String,
+    #[serde(default)]
+    pub(super) issued: Issued,
     /// Unix time in seconds. It is higher in each later bundle of the machine.
     pub(super) written: i64,
-    /// By their paths below /etc/pintle. A decoded bundle has exactly those of `layout`.
+    /// By the names of `layout`. A decoded bundle has all that its installation requires.
     pub(super) files: BTreeMap<String, String>,
 }
 
@@ -34,6 +47,41 @@ impl Bundle {
     pub(super) fn join_only(&mut self) {
         self.membership = Membership::Existing;
         set_membership(self.files.get_mut(STORAGE_ENV).expect("a bundle has all files"), self.membership);
+    }
+
+    pub(super) fn others(&self) -> impl Iterator<Item = &Host> {
+        self.machines.iter().filter(|host| **host != self.host)
+    }
+
+    pub(super) fn has_backups(&self) -> bool {
+        self.files.contains_key(ARCHIVE_ENV)
+    }
+
+    pub(super) fn flags(&self) -> Flags {
+        Flags::of_environment_file(&self.files[APISERVER_ENV])
+    }
+
+    /// The text of the file that an API server sees at this path.
+    pub(super) fn file_at(&self, path: &str) -> Option<&str> {
+        let name = SERVER_DIRECTORIES.iter().find_map(|directory| path.strip_prefix(directory))?;
+        self.files.get(name).map(String::as_str)
+    }
+
+    /// What an API server publishes with the settings of this bundle.
+    pub(super) fn digests(&self) -> Result<Digests, Failure> {
+        self.flags().digests(|path| self.file_at(path)).map_err(|flag| {
+            Failure::with_help(
+                format!("--{flag} in {APISERVER_FLAGS} names a file that the machines would not get"),
+                "put the file into `files` beside it, and name it /etc/pintle/files/NAME",
+            )
+        })
+    }
+
+    /// Changes with the files that an API server may read only at its start.
+    pub(super) fn digest_of_files_read_once(&self) -> String {
+        let is_read_once = |name: &str| [AUDIT_POLICY, TOKEN_PUBLIC_KEY].contains(&name) || is_own_file(name);
+        let texts = self.files.iter().filter(|(name, _)| is_read_once(name)).map(|(_, text)| text);
+        access_settings::digest(&Vec::from_iter(texts))
     }
 
     pub(super) fn encode(&self) -> String {
@@ -63,9 +111,14 @@ impl Bundle {
 
         // The error of the parser may quote a key.
         let bundle: Bundle = serde_json::from_str(json).map_err(|_| OF_OTHER_RELEASE)?;
-        let shared = SETTINGS.into_iter().chain(PERMANENT).map(String::from);
-        let expected: BTreeSet<String> = OF_MACHINE.into_iter().flat_map(Pair::files).chain(shared).collect();
-        if !bundle.files.keys().eq(&expected) {
+        let mut required = Vec::from_iter(layout::required());
+        if bundle.installation != Installation::Systemd {
+            required.extend(
+                [KUBEADM_INIT, KUBEADM_JOIN].map(String::from).into_iter().chain(AUTHORITIES.map(Pair::key)),
+            );
+        }
+        let is_complete = required.iter().all(|name| bundle.files.contains_key(name));
+        if !is_complete || !bundle.files.keys().flat_map(|name| name.split('/')).all(is_plain_name) {
             return Err(OF_OTHER_RELEASE);
         }
         Ok(bundle)

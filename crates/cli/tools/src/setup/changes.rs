@@ -34,6 +34,8 @@ pub(super) struct ServiceUser {
 #[derive(Default)]
 pub(super) struct Changes {
     writes: Vec<Write>,
+    /// They follow all writes.
+    removals: Vec<PathBuf>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -46,10 +48,17 @@ struct Write {
 impl Changes {
     /// Makes this the text of a file.
     pub(super) fn set(&mut self, path: PathBuf, text: &str, readers: Readers) -> Result<(), Failure> {
+        self.writes.retain(|earlier| earlier.path != path);
         if read(&path)?.as_deref() != Some(text) {
             self.writes.push(Write { path, text: text.to_owned(), readers });
         }
         Ok(())
+    }
+
+    pub(super) fn remove(&mut self, path: PathBuf) {
+        if path.exists() {
+            self.removals.push(path);
+        }
     }
 
     /// Creates a file unless it exists. Returns the text that it will have.
@@ -93,6 +102,9 @@ impl Changes {
         for warning in &self.warnings {
             errln!("warning: {warning}");
         }
+        for path in &self.removals {
+            say(format!("{} {}", if is_dry_run { "would remove" } else { "Removed" }, path.display()))?;
+        }
         if self.writes.is_empty() {
             return say("No file needs a change.");
         }
@@ -126,6 +138,9 @@ impl Changes {
             };
             write_as(path, text.as_bytes(), mode, owner, group)?;
             File::open(directory).and_then(|directory| directory.sync_all()).map_err(failure)?;
+        }
+        for path in &self.removals {
+            fs::remove_file(path).map_err(|error| Failure::file(path, &error, HELP))?;
         }
         Ok(())
     }

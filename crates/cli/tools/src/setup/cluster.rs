@@ -1,11 +1,14 @@
 //! What `pintle init` remembers of a cluster, in `cluster.json`.
 
 use super::host::{API_PORT, CLIENT_PORT, Endpoint, Host};
+use super::issued::Issued;
 use pintle_command::failure::Failure;
 use pintle_meta::net::Cidr;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::str::FromStr;
 
+pub(super) const CLUSTER_FILE: &str = "cluster.json";
 /// Each further member makes writes slower.
 const MACHINES_MAX: usize = 9;
 
@@ -24,6 +27,52 @@ pub(super) struct Cluster {
     pub(super) kubernetes_version: String,
     pub(super) has_controllers: bool,
     pub(super) validity_seconds: u32,
+    #[serde(default)]
+    pub(super) installation: Installation,
+    #[serde(default)]
+    pub(super) backups: Backups,
+    #[serde(default)]
+    pub(super) issued: Issued,
+}
+
+/// What runs the servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Installation {
+    #[default]
+    Systemd,
+    /// Static Pods with this image, which has no tag.
+    Kubeadm { image: String },
+}
+
+/// Where the archivers write.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Backups {
+    /// Also in a directory of 0.4, because an upgrade must not begin to keep deleted Secrets.
+    #[default]
+    Off,
+    /// Each machine has an archive on its own disk.
+    Local,
+    /// All machines share the archive at this URL.
+    Bucket(String),
+}
+
+impl FromStr for Backups {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Backups, &'static str> {
+        let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._/".contains(letter);
+        let is_bucket = |path: &str| path.starts_with(char::is_alphanumeric) && path.chars().all(is_allowed);
+        match text {
+            "off" => Ok(Backups::Off),
+            "local" => Ok(Backups::Local),
+            _ if text.strip_prefix("s3://").is_some_and(is_bucket) => Ok(Backups::Bucket(text.to_owned())),
+            _ => Err(
+                "expected s3://BUCKET/PREFIX, local or off; mount another machine's disk at /var/lib/pintle/archive",
+            ),
+        }
+    }
 }
 
 /// Whether members without data may form a cluster.
@@ -67,7 +116,7 @@ impl Cluster {
             ));
         }
 
-        let range = self.range()?;
+        let range = range(&self.service_range)?;
         if let Some(address) = self
             .machines
             .iter()
@@ -80,24 +129,36 @@ impl Cluster {
                 "a new cluster needs a --service-cluster-ip-range that no machine uses",
             ));
         }
+        if self.installation != Installation::Systemd {
+            self.check_kubeadm()?;
+        }
         Ok(())
     }
 
-    fn range(&self) -> Result<Cidr, Failure> {
-        let has_room = |range: &Cidr| range.prefix <= if range.is_ipv6() { 125 } else { 29 };
-        let range = Cidr::parse(&self.service_range).filter(has_room).ok_or_else(|| {
-            let problem = format!("{:?} is no range with at least 8 addresses", self.service_range);
-            Failure::with_help(problem, "set --service-cluster-ip-range to one range, such as 10.96.0.0/12")
-        })?;
-        Ok(range.network())
+    fn check_kubeadm(&self) -> Result<(), Failure> {
+        if self.endpoint.is_none() {
+            return Err(Failure::with_help(
+                "--kubeadm needs an --endpoint, by which kubelets reach the API servers that are up",
+                "name a load balancer, or a DNS name that you can point to one later",
+            ));
+        }
+        if let Some(host) = self.machines.iter().find(|host| host.address().is_none() || host.is_loopback()) {
+            return Err(Failure::with_help(
+                format!("kubeadm can't advertise {host}"),
+                "name each machine by its IP address",
+            ));
+        }
+        if self.has_controllers {
+            return Err(Failure::with_help(
+                "kubeadm runs kube-controller-manager",
+                "leave out --controllers",
+            ));
+        }
+        Ok(())
     }
 
-    /// The ClusterIP of the Service `kubernetes`.
     pub(super) fn service_address(&self) -> Result<IpAddr, Failure> {
-        Ok(match self.range()?.address {
-            IpAddr::V4(network) => Ipv4Addr::from(network.to_bits() + 1).into(),
-            IpAddr::V6(network) => Ipv6Addr::from(network.to_bits() + 1).into(),
-        })
+        service_address(&self.service_range)
     }
 
     /// The host and port in the administrator's kubeconfig.
@@ -111,6 +172,23 @@ impl Cluster {
     pub(super) fn client_urls(&self) -> Vec<String> {
         self.machines.iter().map(|host| host.url(CLIENT_PORT)).collect()
     }
+}
+
+fn range(text: &str) -> Result<Cidr, Failure> {
+    let has_room = |range: &Cidr| range.prefix <= if range.is_ipv6() { 125 } else { 29 };
+    let range = Cidr::parse(text).filter(has_room).ok_or_else(|| {
+        let problem = format!("{text:?} is no range with at least 8 addresses");
+        Failure::with_help(problem, "set --service-cluster-ip-range to one range, such as 10.96.0.0/12")
+    })?;
+    Ok(range.network())
+}
+
+/// The ClusterIP of the Service `kubernetes`.
+pub(super) fn service_address(service_range: &str) -> Result<IpAddr, Failure> {
+    Ok(match range(service_range)?.address {
+        IpAddr::V4(network) => Ipv4Addr::from(network.to_bits() + 1).into(),
+        IpAddr::V6(network) => Ipv6Addr::from(network.to_bits() + 1).into(),
+    })
 }
 
 pub(super) fn check_unique(hosts: &[Host]) -> Result<(), Failure> {

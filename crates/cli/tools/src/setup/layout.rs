@@ -1,18 +1,62 @@
 //! Names of the files, relative to the directory of `pintle init` and to /etc/pintle. Certificates have kubeadm's names.
 
+/// `pintle init` generates these, and a machine keeps its edits of them.
 pub(super) const STORAGE_ENV: &str = "storage.env";
 pub(super) const APISERVER_ENV: &str = "apiserver.env";
+pub(super) const ARCHIVE_ENV: &str = "archive.env";
 pub(super) const CTL_ENV: &str = "ctl.env";
-pub(super) const AUDIT_POLICY: &str = "audit-policy.yaml";
-pub(super) const SETTINGS: [&str; 4] = [STORAGE_ENV, APISERVER_ENV, CTL_ENV, AUDIT_POLICY];
 
+/// The operator edits these, and `pintle init` reads them.
+pub(super) const APISERVER_FLAGS: &str = "apiserver.flags";
+pub(super) const KUBEADM_CONFIG: &str = "kubeadm.yaml";
+
+pub(super) const ADMIN_KUBECONFIG: &str = "admin.conf";
+/// Has a directory for each user of `pintle kubeconfig`, with all their certificates.
+pub(super) const USERS: &str = "users";
+
+pub(super) const KUBEADM_INIT: &str = "kubeadm-init.yaml";
+pub(super) const KUBEADM_JOIN: &str = "kubeadm-join.yaml";
+pub(super) const JOIN_KUBECONFIG: &str = "join.conf";
+pub(super) const PATCHES: &str = "/etc/kubernetes/patches";
+
+pub(super) const AUDIT_POLICY: &str = "audit-policy.yaml";
 pub(super) const ENCRYPTION: &str = "encryption.yaml";
+pub(super) const REVOCATIONS: &str = "pki/crl.pem";
+pub(super) const ARCHIVE_KEY: &str = "pki/archive.key";
+pub(super) const ARCHIVE_CREDENTIALS: &str = "archive-credentials.env";
+/// The directory of the operator's further files.
+pub(super) const FILES: &str = "files";
 pub(super) const TOKEN_KEY: &str = "pki/sa.key";
 pub(super) const TOKEN_PUBLIC_KEY: &str = "pki/sa.pub";
 
-/// What all machines share, and what is never replaced.
-pub(super) const PERMANENT: [&str; 6] =
-    ["pki/ca.crt", "pki/etcd/ca.crt", "pki/front-proxy-ca.crt", ENCRYPTION, TOKEN_KEY, TOKEN_PUBLIC_KEY];
+/// Where an API server sees the files of a bundle. The second directory is that of kubeadm's certificates.
+pub(super) const SERVER_DIRECTORIES: [&str; 2] = ["/etc/pintle/", "/etc/kubernetes/"];
+
+/// Whether all machines have this file as the directory of `pintle init` has it.
+pub(super) fn is_shared(name: &str) -> bool {
+    [AUDIT_POLICY, ENCRYPTION, REVOCATIONS, ARCHIVE_KEY, ARCHIVE_CREDENTIALS, TOKEN_PUBLIC_KEY]
+        .contains(&name)
+        || AUTHORITIES.iter().any(|pair| pair.certificate() == name)
+        || is_own_file(name)
+}
+
+/// Whether the file is in [`FILES`].
+pub(super) fn is_own_file(name: &str) -> bool {
+    name.split_once('/').is_some_and(|(directory, _)| directory == FILES)
+}
+
+/// Whether the text can name a file, but no other directory.
+pub(super) fn is_plain_name(name: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
+    !name.is_empty() && !name.starts_with('.') && name.chars().all(is_allowed)
+}
+
+/// The files that each bundle has.
+pub(super) fn required() -> impl Iterator<Item = String> {
+    let named = [STORAGE_ENV, APISERVER_ENV, CTL_ENV, AUDIT_POLICY, ENCRYPTION, TOKEN_KEY, TOKEN_PUBLIC_KEY];
+    let certificates = OF_MACHINE.into_iter().flat_map(Pair::files).chain(AUTHORITIES.map(Pair::certificate));
+    named.into_iter().map(String::from).chain(certificates)
+}
 
 /// A certificate and its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +70,7 @@ pub(super) const CA: Pair = Pair::authority("ca");
 pub(super) const STORAGE_CA: Pair = Pair::authority("etcd/ca");
 /// Anyone with one of its certificates can act as any user.
 pub(super) const PROXY_CA: Pair = Pair::authority("front-proxy-ca");
+pub(super) const AUTHORITIES: [Pair; 3] = [CA, STORAGE_CA, PROXY_CA];
 
 pub(super) const APISERVER: Pair = CA.signs("apiserver");
 pub(super) const KUBELET_CLIENT: Pair = CA.signs("apiserver-kubelet-client");

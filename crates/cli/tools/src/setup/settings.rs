@@ -1,8 +1,9 @@
 //! The settings of a machine. They are those of the package, with the values of the cluster.
 
-use super::cluster::{Cluster, Membership};
+use super::cluster::{Backups, Cluster, Installation, Membership};
+use super::flags::Flags;
 use super::host::{CLIENT_PORT, Host, PEER_PORT};
-use super::layout::{AUDIT_POLICY, ENCRYPTION, Pair};
+use super::layout::{AUDIT_POLICY, ENCRYPTION, Pair, REVOCATIONS};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The text of a file in `deploy/systemd`.
@@ -15,13 +16,25 @@ pub(super) use packaged;
 
 pub(super) const PACKAGED_STORAGE: &str = packaged!("storage.env");
 pub(super) const PACKAGED_APISERVER: &str = packaged!("apiserver.env");
+pub(super) const PACKAGED_ARCHIVE: &str = packaged!("archive.env");
 
-/// What a new cluster or machine says of the line `ETCD_HISTORY_RETENTION` in the settings of the package.
-pub(super) const HISTORY_NOTICE: &str = "History is on, so that you can undo mistakes: deleted Secrets stay on the disks of the \
-    members for a day.\nETCD_HISTORY_RETENTION=0 in /etc/pintle/storage.env turns it off.";
+/// An archive on the disk of a member must not fill it.
+const LOCAL_ARCHIVE_BYTES_MAX: u64 = 8 << 30;
 
 const LOOPBACK: Host = Host::Address(IpAddr::V4(Ipv4Addr::LOCALHOST));
 const ALL_ADDRESSES: Host = Host::Address(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+
+/// What a new cluster or machine says of `ETCD_HISTORY_RETENTION`.
+pub(super) fn history_notice(installation: &Installation) -> String {
+    let place = match installation {
+        Installation::Systemd => "/etc/pintle/storage.env",
+        Installation::Kubeadm { .. } => "a patch of your own for etcd",
+    };
+    format!(
+        "History is on, so that you can undo mistakes: deleted Secrets stay on the disks of the members for a day.\n\
+         ETCD_HISTORY_RETENTION=0 in {place} turns it off."
+    )
+}
 
 pub(super) fn storage(cluster: &Cluster, host: &Host) -> String {
     // The address of a name may change.
@@ -52,27 +65,55 @@ pub(super) fn set_membership(text: &mut String, membership: Membership) {
     }
 }
 
-pub(super) fn apiserver(cluster: &Cluster, host: &Host) -> String {
-    let mut text = with_own_heading(PACKAGED_APISERVER);
-    set(&mut text, "--etcd-servers=", &cluster.client_urls().join(","));
-    set(&mut text, "--service-cluster-ip-range=", &cluster.service_range);
-
-    let mut lines = vec![
-        text.trim_end().to_owned(),
-        format!("--emulated-version={}", cluster.kubernetes_version),
-        format!("--controllers={}", cluster.has_controllers),
-        "--root-ca-file=/etc/pintle/pki/ca.crt".to_owned(),
+/// `chosen` are the operator's flags.
+pub(super) fn apiserver(cluster: &Cluster, host: &Host, chosen: &Flags) -> String {
+    let mut own = vec![
+        format!("--etcd-servers={}", cluster.client_urls().join(",")),
+        format!("--service-cluster-ip-range={}", cluster.service_range),
+    ];
+    match cluster.installation {
+        Installation::Systemd => own.extend([
+            format!("--emulated-version={}", cluster.kubernetes_version),
+            format!("--controllers={}", cluster.has_controllers),
+            "--root-ca-file=/etc/pintle/pki/ca.crt".to_owned(),
+        ]),
+        // The unit has these itself, and the tag of the image selects the version.
+        Installation::Kubeadm { .. } => own.extend([
+            "--shutdown-delay-duration=20s".to_owned(),
+            "--shutdown-watch-termination-grace-period=10s".to_owned(),
+        ]),
+    }
+    own.extend([
+        format!("--client-crl-file=/etc/pintle/{REVOCATIONS}"),
         format!("--encryption-provider-config=/etc/pintle/{ENCRYPTION}"),
         "--encryption-provider-config-automatic-reload=true".to_owned(),
         format!("--audit-policy-file=/etc/pintle/{AUDIT_POLICY}"),
         "--audit-log-path=/var/log/pintle/audit.log".to_owned(),
         "--audit-log-maxsize=100".to_owned(),
         "--audit-log-maxbackup=9".to_owned(),
-    ];
+    ]);
     if host.address().is_some() && !host.is_loopback() {
-        lines.push(format!("--advertise-address={host}"));
+        own.push(format!("--advertise-address={host}"));
     }
-    lines.join(" \\\n    ") + "\n"
+
+    let mut flags = Flags::of_environment_file(PACKAGED_APISERVER);
+    flags.replace_with(&Flags(own));
+    flags.replace_with(chosen);
+    let text = flags.in_environment_file(&with_own_heading(PACKAGED_APISERVER));
+    match cluster.installation {
+        Installation::Systemd => text,
+        Installation::Kubeadm { .. } => text.replace("/etc/pintle/pki/", "/etc/kubernetes/pki/"),
+    }
+}
+
+pub(super) fn archive(cluster: &Cluster) -> String {
+    let mut text = with_own_heading(PACKAGED_ARCHIVE);
+    set(&mut text, "\nETCDCTL_ENDPOINTS=", &cluster.client_urls().join(","));
+    match &cluster.backups {
+        Backups::Bucket(url) => set(&mut text, "\nPINTLE_ARCHIVE=", url),
+        _ => text = text.replace("ARGS=\"", &format!("ARGS=\"--max-bytes={LOCAL_ARCHIVE_BYTES_MAX} ")),
+    }
+    text
 }
 
 /// Variables for `pintle ctl`. They find the certificates beside the file, also after its directory has moved.
@@ -89,24 +130,6 @@ export ETCDCTL_KEY="$pintle_directory/{}"
         client.issuer().certificate(),
         client.certificate(),
         client.key()
-    )
-}
-
-pub(super) fn encryption(key: &str) -> String {
-    format!(
-        "\
-# Keep a copy of each key for as long as a backup needs it.
-apiVersion: apiserver.config.k8s.io/v1
-kind: EncryptionConfiguration
-resources:
-- resources: [secrets]
-  providers:
-  - secretbox:
-      keys:
-      - name: key1
-        secret: {key}
-  - identity: {{}}
-"
     )
 }
 

@@ -59,7 +59,6 @@ pub(super) fn package(release: &Release) -> Result<Vec<u8>, Failure> {
         data.file(path, 0o644, completion(release.server(), shell)?);
     }
 
-    data.file("usr/share/pintle/certificates.sh", 0o755, source_of("certificates.sh")?);
     data.file("usr/share/doc/pintle/changelog.gz", 0o644, gzip(changelog(release).as_bytes()));
     for name in ["CHANGELOG.md", "SECURITY.md"] {
         data.file(&format!("usr/share/doc/pintle/{name}.gz"), 0o644, gzip(&read(Path::new(name))?));

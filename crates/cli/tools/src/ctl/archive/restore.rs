@@ -6,7 +6,7 @@ use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::interrupt;
 use crate::ctl::progress::{self, Progress};
 use crate::ctl::scratch_dir::ScratchDir;
-use pintle_archive::{Moment, Reader, Selection, Span, Target, Timestamp};
+use pintle_archive::{Archive, Keys, Moment, Reader, Selection, Span, Target, Timestamp};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::progress_bar;
@@ -87,6 +87,22 @@ fn restore(
     options.undone_revisions = reader.highest_revision().saturating_sub(moment.position.revision);
     let restored = backup::restore(&options, &mut progress::of_stages()).map_err(failed)?;
     Ok((restored, moment))
+}
+
+/// Writes the state of an archive at a time, or its last one, to a new backup.
+pub(crate) async fn save_moment(
+    url: &str,
+    keys: Keys,
+    time: Option<Timestamp>,
+    path: &Path,
+) -> Result<Moment, Failure> {
+    let reader = Archive::open(url, keys).map_err(failed)?.reader().await.map_err(failed)?;
+    let target = time.map_or(Target::Latest, Target::Time);
+    let moment = reader.locate(target, None).await.map_err(failed)?;
+    check_choice(&reader, &moment, target, None)?;
+
+    write_backup(&reader, &moment, users(&reader, &moment).await?, path).await?;
+    Ok(moment)
 }
 
 /// Warns of what the user may not know about the chosen moment, and refuses one that is probably a mistake.

@@ -1,14 +1,12 @@
 //! Whom each certificate names.
 
-use crate::setup::cluster::Cluster;
 use crate::setup::host::Host;
 use crate::setup::layout::{
     ADMIN, APISERVER, CA, CONTROLLER_MANAGER, KUBELET_CLIENT, MEMBER, MONITORING, PEER, PROXY_CA,
     PROXY_CLIENT, Pair, SCHEDULER, STORAGE_ADMIN, STORAGE_CA, STORAGE_CLIENT,
 };
-use pintle_command::failure::Failure;
 use pintle_command::pki::CertificateSpec;
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The CAs, with their common names.
 pub(super) const AUTHORITIES: [(Pair, &str); 3] =
@@ -25,26 +23,29 @@ pub(super) fn of_clients() -> [(Pair, CertificateSpec); 5] {
     ]
 }
 
-pub(super) fn of_machine(cluster: &Cluster, host: &Host) -> Result<[(Pair, CertificateSpec); 6], Failure> {
-    let server = CertificateSpec::server(vec![
-        cluster.service_address()?,
-        Ipv4Addr::LOCALHOST.into(),
-        Ipv6Addr::LOCALHOST.into(),
-    ]);
-    let endpoint = cluster.endpoint.as_ref().map(|endpoint| &endpoint.host);
-    let server = cluster.extra_names.iter().chain(endpoint).chain([host]).fold(server, with_host);
+/// The certificates of the servers on `hosts`. The API servers also have `further_names`, and the ClusterIP `service`.
+pub(super) fn of_servers(
+    service: IpAddr,
+    further_names: &[Host],
+    hosts: &[Host],
+) -> [(Pair, CertificateSpec); 6] {
+    let server =
+        CertificateSpec::server(vec![service, Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]);
+    let server = further_names.iter().chain(hosts).fold(server, with_host);
 
     let member = |name: &str| {
-        with_host(CertificateSpec { common_name: name.to_owned(), ..CertificateSpec::member() }, host)
+        hosts
+            .iter()
+            .fold(CertificateSpec { common_name: name.to_owned(), ..CertificateSpec::member() }, with_host)
     };
-    Ok([
+    [
         (APISERVER, server),
         (KUBELET_CLIENT, CertificateSpec::client("kube-apiserver-kubelet-client", "system:masters")),
         (STORAGE_CLIENT, CertificateSpec::client("kube-apiserver-etcd-client", None)),
         (MEMBER, member("etcd-server")),
         (PEER, member("etcd-peer")),
         (PROXY_CLIENT, CertificateSpec::client("front-proxy-client", None)),
-    ])
+    ]
 }
 
 fn with_host(mut spec: CertificateSpec, host: &Host) -> CertificateSpec {

@@ -11,13 +11,48 @@ use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::Path;
 use std::process::Command;
 
-pub(super) const STORAGE: &str = "pintle-storage";
-pub(super) const APISERVER: &str = "pintle-apiserver";
+pub(in crate::setup) const STORAGE: &str = "pintle-storage";
+pub(in crate::setup) const APISERVER: &str = "pintle-apiserver";
+pub(in crate::setup) const ARCHIVER: &str = "pintle-archive";
 pub(super) const PROGRAM: &str = "/usr/bin/pintle";
-pub(super) const DATA: &str = "/var/lib/pintle/storage";
+pub(in crate::setup) const DATA: &str = "/var/lib/pintle/storage";
 /// With this file in its empty data directory, a member replaces the one that the cluster knows at its address. It removes
 /// the file once it has its ID.
 pub(super) const CONSENT: &str = "replace-lost-member";
+
+/// What a plan needs to know of the machine, besides its files.
+pub(in crate::setup) struct Facts {
+    /// Unix time in seconds.
+    pub(in crate::setup) now: i64,
+    pub(in crate::setup) memory_bytes: u64,
+    /// Returns a version such as `v1.36.2`.
+    pub(in crate::setup) kubeadm_release: fn() -> Result<String, Failure>,
+}
+
+impl Facts {
+    pub(super) fn of_this_machine() -> Facts {
+        let system = rustix::system::sysinfo();
+        Facts {
+            now: pintle_command::clock::now().unix_timestamp(),
+            memory_bytes: system.totalram * u64::from(system.mem_unit),
+            kubeadm_release: || {
+                run("kubeadm", &["version", "--output", "short"]).map_err(|failure| {
+                    Failure::with_help(
+                        failure,
+                        "first prepare the node, as docs/install/first-cluster.md says",
+                    )
+                })
+            },
+        }
+    }
+}
+
+pub(in crate::setup) fn check_root() -> Result<(), Failure> {
+    if rustix::process::geteuid().is_root() {
+        return Ok(());
+    }
+    Err(Failure::with_help("only root can read and write the files of the services", "run it with sudo"))
+}
 
 pub(super) async fn check_is(host: &Host) -> Result<(), Failure> {
     let help = "use this machine's own bundle. `pintle init` needs addresses that `ip address` shows, or their names; \
@@ -95,7 +130,7 @@ pub(super) fn copy_program() -> Result<(), Failure> {
     write_as(Path::new(PROGRAM), &program, 0o755, None, None)
 }
 
-pub(super) fn systemctl(arguments: &[&str]) -> Result<(), Failure> {
+pub(in crate::setup) fn systemctl(arguments: &[&str]) -> Result<(), Failure> {
     let help = "`journalctl --unit 'pintle-*'` shows why. Remove the cause, and repeat this command";
     run("systemctl", arguments).map(drop).map_err(|failure| Failure::with_help(failure, help))
 }

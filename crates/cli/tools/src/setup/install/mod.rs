@@ -1,23 +1,31 @@
-//! `pintle install`: places the files of a bundle, starts the services, and waits for them.
+//! `pintle install`: places the files of a bundle, and starts the services or prepares the machine for kubeadm.
 
+mod kubeadm;
 mod machine;
 mod others;
+mod patches;
+mod places;
 mod plan;
 mod readiness;
+mod rotation;
+mod services;
+mod static_pod;
+mod systemd;
 
-pub(super) use plan::Plan;
+pub(super) use machine::{APISERVER, ARCHIVER, DATA, Facts, STORAGE, check_root, systemctl};
+pub(super) use others::{PROBE_TIMEOUT, installed_files};
+pub(super) use places::Places;
+pub(super) use plan::{Plan, installed};
+pub(super) use static_pod::{MEMBER_POD, StaticPod};
 
 use super::bundle::Bundle;
 use super::changes::{lock, say};
-use super::cluster::Membership;
-use super::host::{API_PORT, PEER_PORT, listed};
-use super::settings::HISTORY_NOTICE;
+use super::cluster::Installation;
+use super::host::listed;
 use clap::Args;
-use machine::{APISERVER, PROGRAM, STORAGE, systemctl};
 use pintle_command::failure::Failure;
-use pintle_command::terminal::spinner;
-use pintle_command::{clock, errln, go_syntax, runtime};
-use readiness::Readiness;
+use pintle_command::{clock, go_syntax, runtime};
+use pintle_meta::time::Time;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::runtime::Builder;
@@ -28,9 +36,14 @@ Examples:
   pintle install cluster/bundles/10.0.0.1.bundle --dry-run
   pintle install cluster/bundles/10.0.0.1.bundle
 
-It can be repeated, and keeps your edits in /etc/pintle. It restarts the API
-server only if the bundle changes its flags. It succeeds if this machine is
-ready, or if a new cluster only waits for its other machines.";
+It can be repeated. It stops if this machine or another API server has a setting
+for access that is not from the directory of `pintle init`, and keeps your other
+edits in /etc/pintle. It restarts the API server only if its settings need that.
+It succeeds if this machine is ready, or only waits for kubeadm or for the other
+machines of a new cluster.";
+
+/// How long a bundle may begin a cluster. An older one may not know that the cluster exists on other machines.
+const FOUNDING_SECONDS: i64 = 24 * 60 * 60;
 
 /// Arguments of `pintle install`.
 #[derive(Debug, Args)]
@@ -43,7 +56,7 @@ pub struct InstallArgs {
     /// Only place the files, so that you can edit them or restore a backup first
     #[arg(long)]
     no_start: bool,
-    /// How long to wait until the services are ready
+    /// How long to wait until the servers are ready, and for the other machines during the rotation of a key
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = go_syntax::duration)]
     timeout: Duration,
 }
@@ -62,122 +75,41 @@ async fn install(args: &InstallArgs) -> Result<(), Failure> {
     let mut bundle = Bundle::read(&args.bundle, help)?.ok_or_else(missing)?;
 
     machine::check_is(&bundle.host).await?;
-    if !rustix::process::geteuid().is_root() {
-        return Err(Failure::with_help(
-            "only root can read and write the files of the services",
-            "run it with sudo",
-        ));
-    }
-
+    check_root()?;
     let _lock = lock(Path::new("/etc"))?;
     let root = Path::new("/");
-    let starts_empty = !args.no_start && !machine::has_data()?;
-    let has_joined =
-        plan::installed(root)?.is_some_and(|installed| installed.membership == Membership::Existing);
-    if has_joined || (starts_empty && others::have_cluster(&bundle).await?) {
-        bundle.join_only();
+    if bundle.installation == Installation::Systemd {
+        systemd::decide_membership(args, &mut bundle, installed(root)?.as_ref()).await?;
     }
 
-    let plan = Plan::make(&bundle, root, clock::now().unix_timestamp())?;
-    if plan.installed.is_none() {
-        machine::check_program()?;
-    }
-    if !args.no_start {
-        check_start(&bundle, &plan).await?;
-    }
-    if let Some(installed) = plan.installed.as_ref().filter(|installed| installed.machines != bundle.machines)
-    {
-        say(format!(
-            "The bundle has the machines {} in place of {}.",
-            listed(&bundle.machines),
-            listed(&installed.machines)
-        ))?;
-    }
-    if starts_empty && bundle.membership == Membership::Initial {
-        say("No machine of this bundle has shown any data, so they begin a new, empty cluster.")?;
-    }
-    if args.dry_run {
-        return print_dry_run(args, &plan);
-    }
-
-    if !Path::new(PROGRAM).exists() {
-        machine::copy_program()?;
-    }
-    plan.changes.apply(0o755, Some(machine::create_user()?))?;
-    plan.changes.report(false)?;
-    if plan.installed.is_none() {
-        say(HISTORY_NOTICE)?;
-    }
-
-    if args.no_start {
-        plan.record.apply(0o755, None)?;
-        if plan.changes_apiserver_flags() {
-            say(format!("If {APISERVER} runs, restart it for its new flags."))?;
+    let plan = Plan::make(&bundle, root, &Facts::of_this_machine())?;
+    match &plan.installed {
+        None => machine::check_program()?,
+        Some(installed) if installed.machines != bundle.machines => {
+            say(format!(
+                "The bundle has the machines {} in place of {}.",
+                listed(&bundle.machines),
+                listed(&installed.machines)
+            ))?;
         }
-        return say("To start the services, repeat this command without --no-start.");
+        Some(_) => {}
     }
-    start_services(&plan)?;
-    print_next_step(&bundle, readiness::wait(&bundle, args.timeout).await?).await
+
+    match bundle.installation {
+        Installation::Systemd => systemd::install(args, &plan).await,
+        Installation::Kubeadm { .. } => kubeadm::install(args, &plan).await,
+    }
 }
 
-async fn check_start(bundle: &Bundle, plan: &Plan<'_>) -> Result<(), Failure> {
-    let help = "this command needs a running systemd; with --no-start, it only places the files";
-    let state =
-        machine::property(APISERVER, "ActiveState").map_err(|failure| Failure::with_help(failure, help))?;
-    if plan.installed.is_none() {
-        machine::check_unused()?;
-    }
-
-    if state != "active" {
-        others::check_encryption(bundle).await?;
-    }
-    Ok(())
-}
-
-fn print_dry_run(args: &InstallArgs, plan: &Plan<'_>) -> Result<(), Failure> {
-    if !Path::new(PROGRAM).exists() {
-        say(format!("would create {PROGRAM}"))?;
-    }
-    plan.changes.report(true)?;
-    if args.no_start {
+fn check_may_found(bundle: &Bundle) -> Result<(), Failure> {
+    if clock::now().unix_timestamp() - bundle.written <= FOUNDING_SECONDS {
         return Ok(());
     }
-
-    if plan.changes_apiserver_flags() {
-        say(format!("would restart {APISERVER}"))?;
-    }
-    say(format!("would enable {STORAGE} and {APISERVER}, and start them unless they run"))
-}
-
-fn start_services(plan: &Plan<'_>) -> Result<(), Failure> {
-    systemctl(&["daemon-reload"])?;
-    if plan.changes_apiserver_flags() {
-        say(format!("Restarting {APISERVER} for its new flags."))?;
-        let _spinner = spinner("waiting for its clients to leave");
-        systemctl(&["try-restart", APISERVER])?;
-    }
-    plan.record.apply(0o755, None)?;
-
-    let _spinner = spinner("starting the services");
-    systemctl(&["enable", "--now", STORAGE, APISERVER])
-}
-
-async fn print_next_step(bundle: &Bundle, readiness: Readiness) -> Result<(), Failure> {
-    if let Readiness::WaitsFor(absent) = readiness {
-        say(format!(
-            "The services run, and wait for {}.{}",
-            listed(absent.iter().map(|other| &other.host)),
-            others::reasons(&absent)
-        ))?;
-        return say(format!(
-            "Next, run `pintle install` there. If you have, open their port {PEER_PORT} to this machine."
-        ));
-    }
-
-    let absent = others::absent(bundle).await?;
-    if !absent.is_empty() {
-        errln!("warning: this machine can't connect to all members:{}", others::reasons(&absent));
-    }
-    say(format!("The member is ready, and the API server serves {}.", bundle.host.url(API_PORT)))?;
-    say("Once all bundles are installed, use kubectl with `admin.conf` from the directory of `pintle init`.")
+    Err(Failure::with_help(
+        format!(
+            "no machine shows any data, and the bundle from {} is too old to begin an empty cluster",
+            Time::from_unix(bundle.written)
+        ),
+        "run `pintle init --renew` in the newest directory, and use its bundle. To restore a backup, see docs/install/chores.md",
+    ))
 }

@@ -1,26 +1,28 @@
 //! What the other machines of the cluster show. It changes nothing there.
 
+use super::places::Places;
+use super::plan::Plan;
 use crate::page_client::PageClient;
 use crate::setup::bundle::Bundle;
-use crate::setup::changes::read;
 use crate::setup::cluster::Membership;
 use crate::setup::host::{API_PORT, CLIENT_PORT, Host, PEER_PORT, listed};
 use crate::setup::layout::{ENCRYPTION, KUBELET_CLIENT, PEER, Pair, STORAGE_CLIENT};
 use futures_util::future::join_all;
+use pintle_command::access_settings::METRIC;
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, spinner};
 use pintle_socket::{connect, lookup_host};
 use pintle_telemetry::ConfigReloads;
 use pintle_tls::{ClientFiles, ClientTls, Pem};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::timeout;
 
-pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(in crate::setup) const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
-const ENCRYPTION_METRIC: &str = "apiserver_encryption_config_controller_last_config_info{";
-const SETTINGS: &str = "/etc/pintle";
+const ENCRYPTION_METRIC: &str = "apiserver_encryption_config_controller_last_config_info";
 
 /// A machine whose member this one can't connect to.
 pub(super) struct Absent {
@@ -47,27 +49,79 @@ pub(super) async fn absent(bundle: &Bundle) -> Result<Vec<Absent>, Failure> {
         };
         Some(Absent { host: host.clone(), reason })
     };
-    Ok(join_all(others(bundle).map(probe)).await.into_iter().flatten().collect())
+    Ok(join_all(bundle.others().map(probe)).await.into_iter().flatten().collect())
 }
 
-/// A bundle may be from before the rotation of a key. Its API server would write Secrets that the others can't read.
-pub(super) async fn check_encryption(bundle: &Bundle) -> Result<(), Failure> {
-    let path = Path::new(SETTINGS).join(ENCRYPTION);
-    let own = read(&path)?.unwrap_or_else(|| bundle.files[ENCRYPTION].clone());
-    let own_hash = ConfigReloads::hash(own.as_bytes());
-
-    let pages = metrics(bundle, API_PORT, KUBELET_CLIENT).await?;
+/// Stops unless each other API server has the settings for access of this bundle, or those of an earlier one.
+pub(super) async fn check_access_settings(bundle: &Bundle) -> Result<(), Failure> {
+    let own = bundle.digests()?;
+    let _spinner = spinner("asking the other machines");
+    let pages = apiserver_metrics(bundle, bundle.others()).await?;
     if pages.is_empty() && bundle.membership == Membership::Existing && bundle.machines.len() > 1 {
         errln!(
-            "warning: no other API server responds, so make sure yourself that all have the same {ENCRYPTION}"
+            "warning: no other API server responds, so their settings and keys were not compared with this bundle"
         );
     }
 
-    let mut different = Vec::new();
+    let mut differences = String::new();
     for (host, page) in pages {
-        match page.lines().find(|line| line.starts_with(ENCRYPTION_METRIC) && line.ends_with(" 1")) {
-            // During a rotation, the servers differ by one step.
-            Some(line) if line.contains(&own_hash) => return Ok(()),
+        let published = access_digests(&page);
+        if published.is_empty() {
+            errln!(
+                "warning: {host} is of an earlier release, so its settings were not compared with this bundle"
+            );
+        }
+        for (flag, digest) in published {
+            if own.get(flag).is_some_and(|own| own != digest) && !bundle.issued.has_flag(flag, digest) {
+                differences += &format!("\n  --{flag} on {host}");
+            }
+        }
+    }
+
+    if differences.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::with_help(
+        format!(
+            "other API servers have settings that differ from this bundle and from all earlier ones:{differences}"
+        ),
+        "use the newest bundle. If the setting was edited there, undo that, or put it into the directory of `pintle init`, and run that again",
+    ))
+}
+
+/// The digests in the metrics of an API server, by flag.
+pub(super) fn access_digests(page: &str) -> BTreeMap<&str, &str> {
+    series(page, METRIC).filter_map(|line| label(line, "flag").zip(label(line, "digest"))).collect()
+}
+
+/// The hash of the keys that an API server has loaded.
+pub(super) fn encryption_hash(page: &str) -> Option<&str> {
+    series(page, ENCRYPTION_METRIC).find_map(|line| label(line, "hash"))
+}
+
+/// The labels of each series of a metric that has the value 1.
+fn series<'a>(page: &'a str, metric: &'a str) -> impl Iterator<Item = &'a str> {
+    page.lines().filter_map(move |line| line.strip_prefix(metric)?.strip_prefix('{')?.strip_suffix("} 1"))
+}
+
+fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
+    labels.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix("=\"")?.strip_suffix('"'))
+}
+
+/// Before an API server starts. With a key that the others lack, it would write Secrets that they can't read.
+pub(super) async fn check_encryption(plan: &Plan<'_>) -> Result<(), Failure> {
+    let bundle = plan.bundle;
+    // It writes with a new key only when all can read that.
+    if plan.staged_keys.is_some() {
+        return Ok(());
+    }
+
+    let own_hash = ConfigReloads::hash(bundle.files[ENCRYPTION].as_bytes());
+    let mut different = Vec::new();
+    for (host, page) in apiserver_metrics(bundle, bundle.others()).await? {
+        match encryption_hash(&page) {
+            // During a rotation, one server has this file only when all can read its key.
+            Some(hash) if hash == own_hash => return Ok(()),
             Some(_) => different.push(host),
             None => errln!("warning: {host} does not report its {ENCRYPTION}, so the two were not compared"),
         }
@@ -76,23 +130,19 @@ pub(super) async fn check_encryption(bundle: &Bundle) -> Result<(), Failure> {
     if different.is_empty() {
         return Ok(());
     }
-    let help = if path.exists() {
-        format!("keep a copy of {}, put theirs in its place, and repeat this command", path.display())
-    } else {
-        format!(
-            "copy their {} to the directory of `pintle init`, run that again, and install the new bundle",
-            path.display()
-        )
-    };
     Err(Failure::with_help(
         format!("the API servers on {} use another {ENCRYPTION} than this one would", listed(different)),
-        &help,
+        "use the newest bundle. Otherwise copy their file to the directory of `pintle init`, run that again, and install the new bundle",
     ))
 }
 
 /// Whether another member is already a part of a cluster.
 pub(super) async fn have_cluster(bundle: &Bundle) -> Result<bool, Failure> {
-    Ok(metrics(bundle, CLIENT_PORT, STORAGE_CLIENT).await?.iter().any(|(_, page)| has_applied_entries(page)))
+    let _spinner = spinner("asking the other machines");
+    Ok(metrics(bundle, bundle.others(), CLIENT_PORT, STORAGE_CLIENT)
+        .await?
+        .values()
+        .any(|page| has_applied_entries(page)))
 }
 
 /// Reads the metrics of a member.
@@ -102,23 +152,32 @@ pub(super) fn has_applied_entries(page: &str) -> bool {
         .any(|index| index != "0")
 }
 
+pub(super) async fn apiserver_metrics<'a>(
+    bundle: &Bundle,
+    hosts: impl Iterator<Item = &'a Host>,
+) -> Result<BTreeMap<&'a Host, String>, Failure> {
+    metrics(bundle, hosts, API_PORT, KUBELET_CLIENT).await
+}
+
 /// The metrics of those that respond. In a new cluster, none may run yet.
-async fn metrics(bundle: &Bundle, port: u16, client: Pair) -> Result<Vec<(&Host, String)>, Failure> {
-    let _spinner = spinner("asking the other machines");
-    let files = files_of(client, |name| Pem::text(&name, bundle.files[&name].clone().into_bytes()));
-    let client = PageClient::new(files, METRICS_TIMEOUT)?;
-
-    let get = async |host: &Host| client.get(&format!("{}/metrics", host.url(port))).await;
-    let pages = join_all(others(bundle).map(get)).await;
-    Ok(others(bundle).zip(pages).filter_map(|(host, page)| Some((host, page.ok()?))).collect())
+async fn metrics<'a>(
+    bundle: &Bundle,
+    hosts: impl Iterator<Item = &'a Host>,
+    port: u16,
+    client: Pair,
+) -> Result<BTreeMap<&'a Host, String>, Failure> {
+    let client = PageClient::new(bundled_files(bundle, client), METRICS_TIMEOUT)?;
+    let get =
+        async |host: &'a Host| Some((host, client.get(&format!("{}/metrics", host.url(port))).await.ok()?));
+    Ok(join_all(hosts.map(get)).await.into_iter().flatten().collect())
 }
 
-fn others(bundle: &Bundle) -> impl Iterator<Item = &Host> {
-    bundle.machines.iter().filter(|host| **host != bundle.host)
+pub(super) fn bundled_files(bundle: &Bundle, pair: Pair) -> ClientFiles {
+    files_of(pair, |name| Pem::text(&name, bundle.files[&name].clone().into_bytes()))
 }
 
-pub(super) fn installed_files(pair: Pair) -> ClientFiles {
-    files_of(pair, |name| Pem::File(Path::new(SETTINGS).join(name)))
+pub(in crate::setup) fn installed_files(pair: Pair) -> ClientFiles {
+    files_of(pair, |name| Pem::File(Places::own(Path::new("/"), &name)))
 }
 
 fn files_of(pair: Pair, source: impl Fn(String) -> Pem) -> ClientFiles {

@@ -1,193 +1,397 @@
 //! Compares a bundle with the files of this machine, and finds what has to be written. It changes nothing.
 
-use super::machine::{CONSENT, DATA};
+use super::machine::{APISERVER, ARCHIVER, CONSENT, DATA, Facts, STORAGE};
+use super::patches::{self, SETTINGS_ANNOTATION};
+use super::places::Places;
+use super::static_pod::{APISERVER_POD, StaticPod};
 use crate::setup::bundle::Bundle;
 use crate::setup::changes::{Changes, Readers, read};
-use crate::setup::layout::{APISERVER_ENV, AUDIT_POLICY, CTL_ENV, OF_MACHINE, PERMANENT, Pair, STORAGE_ENV};
-use crate::setup::settings::{PACKAGED_APISERVER, PACKAGED_STORAGE, packaged};
+use crate::setup::cluster::Installation;
+use crate::setup::flags::Flags;
+use crate::setup::keys;
+use crate::setup::layout::{
+    APISERVER_ENV, APISERVER_FLAGS, ARCHIVE_CREDENTIALS, ARCHIVE_ENV, AUDIT_POLICY, AUTHORITIES, CA, CTL_ENV,
+    ENCRYPTION, JOIN_KUBECONFIG, KUBEADM_INIT, KUBEADM_JOIN, KUBELET_CLIENT, OF_MACHINE, PATCHES, Pair,
+    STORAGE_CA, STORAGE_CLIENT, STORAGE_ENV, TOKEN_KEY, is_own_file, is_shared,
+};
+use crate::setup::settings::{PACKAGED_APISERVER, PACKAGED_ARCHIVE, PACKAGED_STORAGE, packaged};
+use pintle_command::access_settings::digest;
 use pintle_command::failure::{Failure, failed};
+use pintle_command::kubeconfig;
 use pintle_command::pki::{certificates, is_signed_by};
 use pintle_meta::time::Time;
-use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use pintle_schema::yaml;
+use std::path::Path;
 
-const DIRECTORY: &str = "etc/pintle";
 /// The bundle that was installed last. It tells an operator's edits from what this command has written.
 const RECORD: &str = "installed";
 
-/// Name, text and share of the machine's memory.
-const UNITS: [(&str, &str, &str); 2] = [
-    ("pintle-storage.service", packaged!("pintle-storage.service"), "25%"),
-    ("pintle-apiserver.service", packaged!("pintle-apiserver.service"), "40%"),
-];
+/// Shares of the machine's memory.
+pub(super) const APISERVER_MEMORY_PERCENT: u64 = 40;
+pub(super) const MEMBER_MEMORY_PERCENT: u64 = 25;
 
 pub(in crate::setup) struct Plan<'a> {
-    bundle: &'a Bundle,
-    root: &'a Path,
+    pub(super) bundle: &'a Bundle,
+    pub(super) places: Places<'a>,
     pub(super) installed: Option<Bundle>,
     pub(in crate::setup) changes: Changes,
-    /// It is written last, so that the next run completes an interrupted one.
-    pub(in crate::setup) record: Changes,
+    /// The keys for Secrets that this machine has until all API servers can read those of the bundle.
+    pub(super) staged_keys: Option<String>,
+    /// What the record will be.
+    next: Bundle,
 }
 
 impl<'a> Plan<'a> {
-    /// `root` is that of the file system, and `now` a Unix time in seconds.
-    pub(in crate::setup) fn make(bundle: &'a Bundle, root: &'a Path, now: i64) -> Result<Plan<'a>, Failure> {
+    /// `root` is that of the file system.
+    pub(in crate::setup) fn make(
+        bundle: &'a Bundle,
+        root: &'a Path,
+        facts: &Facts,
+    ) -> Result<Plan<'a>, Failure> {
         let mut plan = Plan {
             bundle,
-            root,
+            places: Places { root, installation: &bundle.installation },
             installed: installed(root)?,
             changes: Changes::default(),
-            record: Changes::default(),
+            staged_keys: None,
+            next: record_of(bundle),
         };
         match &plan.installed {
             Some(installed) => check_follows(installed, bundle)?,
             None => plan.check_untouched()?,
         }
-
-        let permanent = plan.add_permanent_files()?;
         for pair in OF_MACHINE {
-            check_validity(&bundle.files[&pair.certificate()], now)?;
-            plan.add_certificate(pair, &permanent[pair.issuer().certificate().as_str()])?;
-        }
-        plan.add_settings()?;
-        plan.add_units()?;
-
-        // On a new machine, an empty data directory is really empty. Later it may be a volume that is not mounted.
-        if plan.installed.is_none() {
-            let consent = root.join(DATA.trim_start_matches('/')).join(CONSENT);
-            plan.changes.set(consent, "", Readers::ServiceUser)?;
+            check_validity(&bundle.files[&pair.certificate()], facts.now)?;
+            plan.check_authority(pair)?;
         }
 
-        // A key for data must be gone from the machine once an operator has retired it.
-        let mut record = bundle.clone();
-        record.files.extend(PERMANENT.map(|name| (name.to_owned(), String::new())));
-        plan.record.set(plan.path(RECORD), &record.encode(), Readers::Owner)?;
+        plan.add_shared_files()?;
+        plan.add_settings(CTL_ENV)?;
+        if bundle.has_backups() {
+            plan.add_settings(ARCHIVE_ENV)?;
+            plan.add_unit(ARCHIVER, packaged!("pintle-archive.service"))?;
+        }
+        match &bundle.installation {
+            Installation::Systemd => plan.add_services()?,
+            Installation::Kubeadm { image } => plan.add_static_pods(image, facts)?,
+        }
         Ok(plan)
     }
 
-    /// The API server reads its flags only at its start. A member needs none of the settings that a later bundle changes.
-    pub(super) fn changes_apiserver_flags(&self) -> bool {
-        self.installed
-            .as_ref()
-            .is_some_and(|installed| installed.files[APISERVER_ENV] != self.bundle.files[APISERVER_ENV])
+    /// It is written last, so that the next run completes an interrupted one.
+    pub(in crate::setup) fn write_record(&self) -> Result<(), Failure> {
+        let mut record = Changes::default();
+        record.set(Places::own(self.places.root, RECORD), &self.next.encode(), Readers::Owner)?;
+        record.apply(0o755, None)
     }
 
-    fn path(&self, name: &str) -> PathBuf {
-        self.root.join(DIRECTORY).join(name)
+    /// Whether the bundle changes what an API server reads only at its start. A member needs no restart for a later bundle.
+    pub(in crate::setup) fn restarts_apiserver(&self) -> bool {
+        self.installed.as_ref().is_some_and(|installed| {
+            installed.flags() != self.next.flags()
+                || installed.digest_of_files_read_once() != self.next.digest_of_files_read_once()
+        })
+    }
+
+    pub(super) fn restarts_archiver(&self) -> bool {
+        self.installed.as_ref().is_some_and(|installed| {
+            [ARCHIVE_ENV, ARCHIVE_CREDENTIALS]
+                .iter()
+                .any(|name| installed.files.get(*name) != self.next.files.get(*name))
+        })
     }
 
     /// What the last run or the package has written to a file.
     fn former(&self, name: &str) -> &str {
-        match (&self.installed, name) {
-            (Some(installed), _) => &installed.files[name],
+        match (self.installed.as_ref().and_then(|installed| installed.files.get(name)), name) {
+            (Some(text), _) => text,
             (None, STORAGE_ENV) => PACKAGED_STORAGE,
             (None, APISERVER_ENV) => PACKAGED_APISERVER,
+            (None, ARCHIVE_ENV) => PACKAGED_ARCHIVE,
             (None, _) => "",
         }
     }
 
     fn is_edited(&self, name: &str) -> Result<bool, Failure> {
-        Ok(read(&self.path(name))?
-            .is_some_and(|text| text != self.former(name) && text != self.bundle.files[name]))
+        let is_known = |text: &String| {
+            *text == self.bundle.files[name]
+                || text == self.former(name)
+                || self.bundle.issued.has_file(name, text)
+        };
+        Ok(read(&self.places.of(name))?.is_some_and(|text| !is_known(&text) && !keys::is_staged(&text)))
     }
 
     fn check_untouched(&self) -> Result<(), Failure> {
-        for name in self.bundle.files.keys() {
+        let foreign = |path: &Path| {
+            Failure::with_help(
+                format!(
+                    "{} is not from `pintle install`, so this machine may belong to another cluster",
+                    path.display()
+                ),
+                "if it is not in use, move /etc/pintle away, and run `kubeadm reset` if kubeadm has run. To edit settings \
+                 before the first start, install with --no-start",
+            )
+        };
+
+        let manifest = self.places.manifest(APISERVER_POD);
+        if self.bundle.installation != Installation::Systemd && manifest.exists() {
+            return Err(foreign(&manifest));
+        }
+        // An interrupted run has put the version of kubeadm into that file.
+        for name in self.bundle.files.keys().filter(|name| *name != KUBEADM_INIT) {
             if self.is_edited(name)? {
-                return Err(Failure::with_help(
-                    format!(
-                        "{} is not from `pintle install`, so this machine may belong to another cluster",
-                        self.path(name).display()
-                    ),
-                    "if it is not in use, move /etc/pintle away. To edit settings before the first start, install with --no-start",
-                ));
+                return Err(foreign(&self.places.of(name)));
             }
         }
         Ok(())
     }
 
-    /// Returns the texts that the files will have.
-    fn add_permanent_files(&mut self) -> Result<HashMap<&'static str, String>, Failure> {
-        let mut texts = HashMap::new();
-        for name in PERMANENT {
-            let text = self.changes.create(self.path(name), &self.bundle.files[name], readers_of(name))?;
-            if text != self.bundle.files[name] {
-                self.changes.warnings.push(format!(
-                    "{} stays, although the bundle has another one. If the machines have the current one, copy it to the \
-                     directory of `pintle init`, so that new machines get it",
-                    self.path(name).display()
-                ));
-            }
-            texts.insert(name, text);
+    /// The other machines may not trust a CA yet that this one does not have.
+    fn check_authority(&self, pair: Pair) -> Result<(), Failure> {
+        let path = self.places.of(&pair.issuer().certificate());
+        if read(&path)?
+            .is_some_and(|present| !is_signed_by(&self.bundle.files[&pair.certificate()], &present))
+        {
+            return Err(Failure::with_help(
+                format!("the bundle has certificates of a CA that is not in {}", path.display()),
+                "to replace a CA, first append the new one to that file in the directory of `pintle init`, and install all bundles",
+            ));
         }
-        Ok(texts)
+        Ok(())
     }
 
-    fn add_certificate(&mut self, pair: Pair, authorities: &str) -> Result<(), Failure> {
-        let path = self.path(&pair.certificate());
+    fn add_shared_files(&mut self) -> Result<(), Failure> {
+        for (name, text) in self.bundle.files.iter().filter(|(name, _)| is_shared(name)) {
+            let path = self.places.of(name);
+            if self.is_edited(name)? {
+                return Err(Failure::with_help(
+                    format!(
+                        "{} differs from each version that the directory of `pintle init` has had",
+                        path.display()
+                    ),
+                    &format!(
+                        "all machines get this file from there. To keep it, copy it to {name} in that directory, run `pintle init`, \
+                         and install the new bundles. To give it up, delete it"
+                    ),
+                ));
+            }
+
+            if name == ENCRYPTION
+                && let Some(present) = read(&path)?
+            {
+                let invalid = |problem| failed(format!("{} or its new version {problem}", path.display()));
+                self.staged_keys = keys::staged(&present, text).map_err(invalid)?;
+                self.changes.set(path, self.staged_keys.as_ref().unwrap_or(text), Readers::Servers)?;
+            } else {
+                self.changes.set(path, text, readers_of(name))?;
+            }
+        }
+
+        for name in self.installed.iter().flat_map(|installed| installed.files.keys()) {
+            if is_own_file(name) && !self.bundle.files.contains_key(name) {
+                self.changes.remove(self.places.of(name));
+            }
+        }
+        self.add_permanent_key(TOKEN_KEY)
+    }
+
+    fn add_permanent_key(&mut self, name: &str) -> Result<(), Failure> {
+        let path = self.places.of(name);
+        let readers =
+            if self.bundle.installation == Installation::Systemd { Readers::Servers } else { Readers::Owner };
+        if self.changes.create(path.clone(), &self.bundle.files[name], readers)? != self.bundle.files[name] {
+            self.changes.warnings.push(format!(
+                "{} stays, although the bundle has another one. If the machines have the current one, copy it to the \
+                 directory of `pintle init`, so that new machines get it",
+                path.display()
+            ));
+        }
+        Ok(())
+    }
+
+    fn add_certificate(&mut self, pair: Pair) -> Result<(), Failure> {
         if self.is_edited(&pair.certificate())? || self.is_edited(&pair.key())? {
             self.changes.warnings.push(format!(
                 "{} is NOT RENEWED, because somebody has changed it or its key. For those of the bundle, delete both files \
                  and repeat this command",
-                path.display()
+                self.places.of(&pair.certificate()).display()
             ));
             return Ok(());
         }
 
-        if !is_signed_by(&self.bundle.files[&pair.certificate()], authorities) {
-            return Err(Failure::with_help(
-                format!(
-                    "the bundle has certificates of a CA that is not in {}",
-                    self.path(&pair.issuer().certificate()).display()
-                ),
-                "to replace a CA, first add the new one to that file on all machines",
+        for name in pair.files() {
+            self.changes.set(self.places.of(&name), &self.bundle.files[&name], readers_of(&name))?;
+        }
+        Ok(())
+    }
+
+    fn add_settings(&mut self, name: &str) -> Result<(), Failure> {
+        let before = self.former(name).to_owned();
+        self.changes.update(self.places.of(name), &before, &self.bundle.files[name], Readers::Everybody)
+    }
+
+    /// The flags that the file at `path` will have. It keeps its edits, unless they decide who may do what.
+    fn merged(&mut self, mut flags: Flags, path: &Path) -> Result<Flags, Failure> {
+        let before = Flags::of_environment_file(self.former(APISERVER_ENV));
+        let after = self.bundle.flags();
+        for name in flags.merge(&before, &after) {
+            let wanted = after.values(name).join(",");
+            self.changes.warnings.push(format!(
+                "{} keeps your edit; it would otherwise have got --{name}={wanted}",
+                path.display()
             ));
         }
-        for name in pair.files() {
-            self.changes.set(self.path(&name), &self.bundle.files[&name], readers_of(&name))?;
+
+        let wanted = self.bundle.digests()?;
+        let different = match flags.digests(|path| self.bundle.file_at(path)) {
+            Ok(digests) => {
+                digests.into_iter().find(|(flag, digest)| wanted[flag] != *digest).map(|(flag, _)| flag)
+            }
+            Err(flag) => Some(flag),
+        };
+        match different {
+            None => Ok(flags),
+            Some(flag) => Err(Failure::with_help(
+                format!(
+                    "--{flag} in {} differs from that of the bundle, so other machines would not get it",
+                    path.display()
+                ),
+                &format!(
+                    "undo the edit. To keep the setting, first put it into {APISERVER_FLAGS} in the directory of `pintle init`, \
+                     run that, and install the new bundles"
+                ),
+            )),
         }
+    }
+
+    fn add_services(&mut self) -> Result<(), Failure> {
+        for pair in OF_MACHINE {
+            self.add_certificate(pair)?;
+        }
+        self.add_settings(STORAGE_ENV)?;
+
+        let path = self.places.of(APISERVER_ENV);
+        let text = match read(&path)? {
+            Some(present) if present != self.former(APISERVER_ENV) => {
+                let flags = Flags::of_environment_file(&present);
+                let merged = self.merged(flags.clone(), &path)?;
+                if merged == flags { present } else { merged.in_environment_file(&present) }
+            }
+            _ => self.bundle.files[APISERVER_ENV].clone(),
+        };
+        self.changes.set(path, &text, Readers::Everybody)?;
+
+        self.add_unit(STORAGE, packaged!("pintle-storage.service"))?;
+        self.add_unit(APISERVER, packaged!("pintle-apiserver.service"))?;
+        if self.installed.is_some() {
+            return Ok(());
+        }
+
+        // Afterwards, the absence of a limit is an operator's choice.
+        for (unit, percent) in [(STORAGE, MEMBER_MEMORY_PERCENT), (APISERVER, APISERVER_MEMORY_PERCENT)] {
+            let path = self.places.absolute(&format!("etc/systemd/system/{unit}.service.d/10-memory.conf"));
+            self.changes.create(path, &format!("[Service]\nMemoryMax={percent}%\n"), Readers::Everybody)?;
+        }
+        // On a new machine, an empty data directory is really empty. Later it may be a volume that is not mounted.
+        self.changes.set(self.places.absolute(DATA).join(CONSENT), "", Readers::ServiceUser)
+    }
+
+    fn add_unit(&mut self, unit: &str, text: &str) -> Result<(), Failure> {
+        let name = format!("{unit}.service");
+        let path = |parent: &str| self.places.root.join(parent).join("systemd/system").join(&name);
+        if path("lib").exists() || path("usr/lib").exists() {
+            return Ok(());
+        }
+
+        let before = self.installed.as_ref().and_then(|installed| installed.files.get(&name));
+        match before {
+            Some(before) => self.changes.update(path("etc"), before, text, Readers::Everybody)?,
+            None => drop(self.changes.create(path("etc"), text, Readers::Everybody)?),
+        }
+        self.next.files.insert(name, text.to_owned());
         Ok(())
     }
 
-    fn add_settings(&mut self) -> Result<(), Failure> {
-        for name in [STORAGE_ENV, APISERVER_ENV, CTL_ENV] {
-            let before = self.former(name).to_owned();
-            self.changes.update(self.path(name), &before, &self.bundle.files[name], Readers::Everybody)?;
+    fn add_static_pods(&mut self, image: &str, facts: &Facts) -> Result<(), Failure> {
+        let Plan { bundle, places, .. } = *self;
+        for pair in AUTHORITIES {
+            self.add_permanent_key(&pair.key())?;
         }
-        self.changes.create(self.path(AUDIT_POLICY), &self.bundle.files[AUDIT_POLICY], Readers::Everybody)?;
+        // For the archiver and `pintle ctl`.
+        self.add_certificate(STORAGE_CLIENT)?;
+        let authority = STORAGE_CA.certificate();
+        self.changes.set(
+            Places::own(places.root, &authority),
+            &bundle.files[&authority],
+            Readers::Everybody,
+        )?;
+
+        for (name, text) in patches::of(bundle, image, facts.memory_bytes)? {
+            self.changes.set(places.absolute(PATCHES).join(name), &text, Readers::Owner)?;
+        }
+
+        let path = places.manifest(APISERVER_POD);
+        let Some(mut pod) = StaticPod::read(&path)? else { return self.add_kubeadm_configurations(facts) };
+        let before = pod.text();
+        let flags = self.merged(pod.flags(), &path)?;
+        pod.set_flags(&flags);
+        pod.annotate(SETTINGS_ANNOTATION, &bundle.digest_of_files_read_once());
+        if pod.text() != before {
+            self.changes.set(path, &pod.text(), Readers::Owner)?;
+        }
+        self.changes.remove(places.of(JOIN_KUBECONFIG));
         Ok(())
     }
 
-    fn add_units(&mut self) -> Result<(), Failure> {
-        let directory = |parent: &str| self.root.join(parent).join("systemd/system");
-        for (name, text, share) in UNITS {
-            let is_packaged = ["lib", "usr/lib"].iter().any(|parent| directory(parent).join(name).exists());
-            if !is_packaged {
-                self.changes.create(directory("etc").join(name), text, Readers::Everybody)?;
-            }
-
-            // Afterwards, its absence is an operator's choice.
-            if self.installed.is_none() {
-                let limit = format!("[Service]\nMemoryMax={share}\n");
-                self.changes.create(
-                    directory("etc").join(format!("{name}.d/10-memory.conf")),
-                    &limit,
-                    Readers::Everybody,
-                )?;
-            }
+    /// For a machine on which kubeadm has not run yet.
+    fn add_kubeadm_configurations(&mut self, facts: &Facts) -> Result<(), Failure> {
+        let Plan { bundle, places, .. } = *self;
+        let release = (facts.kubeadm_release)()?;
+        if !release.starts_with(&format!("v{}.", bundle.kubernetes_version)) {
+            return Err(Failure::with_help(
+                format!(
+                    "the bundle is for Kubernetes {}, but kubeadm is {release}",
+                    bundle.kubernetes_version
+                ),
+                "install that version of kubeadm. For a new cluster, you can also begin a new directory with --kubernetes-version",
+            ));
         }
-        Ok(())
+        let init = format!("kubernetesVersion: {release}\n{}", bundle.files[KUBEADM_INIT]);
+        self.changes.set(places.of(KUBEADM_INIT), &init, Readers::Owner)?;
+        self.changes.set(places.of(KUBEADM_JOIN), &bundle.files[KUBEADM_JOIN], Readers::Owner)?;
+
+        let configuration = yaml::first_document(init.as_bytes()).map_err(failed)?.parsed.value;
+        let servers = [("pintle".to_owned(), configuration.text_at(&["controlPlaneEndpoint"]))];
+        let [authority, certificate, key] =
+            [CA.certificate(), KUBELET_CLIENT.certificate(), KUBELET_CLIENT.key()]
+                .map(|name| bundle.files[&name].as_bytes());
+        let text = kubeconfig::text(&servers, authority, "join", certificate, key);
+        self.changes.set(places.of(JOIN_KUBECONFIG), &text, Readers::Owner)
     }
 }
 
-pub(super) fn installed(root: &Path) -> Result<Option<Bundle>, Failure> {
-    Bundle::read(&root.join(DIRECTORY).join(RECORD), "replace it with the bundle that was installed last")
+/// The record of this machine. It has only digests of the files that all machines share.
+pub(in crate::setup) fn installed(root: &Path) -> Result<Option<Bundle>, Failure> {
+    Bundle::read(&Places::own(root, RECORD), "replace it with the bundle that was installed last")
+}
+
+/// A key for data must be gone from the machine once an operator has retired it.
+fn record_of(bundle: &Bundle) -> Bundle {
+    let mut record = bundle.clone();
+    for (name, text) in &mut record.files {
+        if is_shared(name) || name == TOKEN_KEY || AUTHORITIES.iter().any(|pair| pair.key() == *name) {
+            *text = digest(&[&text]);
+        }
+    }
+    record
 }
 
 fn readers_of(name: &str) -> Readers {
     match name.rsplit_once('.') {
-        Some((_, "crt" | "pub")) => Readers::Everybody,
+        // Only systemd reads it.
+        _ if name == ARCHIVE_CREDENTIALS => Readers::Owner,
+        _ if name == AUDIT_POLICY => Readers::Everybody,
+        Some((_, "crt" | "pub" | "pem")) if !is_own_file(name) => Readers::Everybody,
         _ => Readers::Servers,
     }
 }

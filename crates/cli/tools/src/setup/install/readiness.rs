@@ -1,13 +1,13 @@
 //! Waits for the services of this machine, and finds out for whom they wait.
 
 use super::machine::{APISERVER, STORAGE, property};
-use super::others::{self, Absent, PROBE_TIMEOUT, installed_files, reasons};
+use super::others::{self, Absent, PROBE_TIMEOUT, access_digests, bundled_files, installed_files, reasons};
 use crate::page_client::PageClient;
 use crate::setup::bundle::Bundle;
 use crate::setup::cluster::Membership;
 use crate::setup::host::{API_PORT, CLIENT_PORT};
 use crate::setup::layout::{KUBELET_CLIENT, STORAGE_CLIENT};
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::spinner;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -60,6 +60,49 @@ pub(super) async fn wait(bundle: &Bundle, time_limit: Duration) -> Result<Readin
     Ok(Readiness::Ready)
 }
 
+/// Tells the present process of this machine's API server from later ones. `None` if it does not respond.
+pub(super) async fn process_of_apiserver(bundle: &Bundle, client: &PageClient) -> Option<String> {
+    let page = client.get(&format!("{}/metrics", bundle.host.url(API_PORT))).await.ok()?;
+    page.lines().find(|line| line.starts_with("process_start_time_seconds ")).map(str::to_owned)
+}
+
+/// Waits until the API server of this machine is ready with the settings of the bundle, and is not the `outdated` process.
+pub(super) async fn wait_for_settings(
+    bundle: &Bundle,
+    outdated: Option<String>,
+    time_limit: Duration,
+    help: &str,
+) -> Result<(), Failure> {
+    let _spinner = spinner("waiting for the settings of the API server");
+    let wanted = bundle.digests()?;
+    let client = PageClient::new(bundled_files(bundle, KUBELET_CLIENT), PROBE_TIMEOUT)?;
+    let url = bundle.host.url(API_PORT);
+
+    let check = async || {
+        let page = client.get(&format!("{url}/metrics")).await?;
+        if page.lines().any(|line| Some(line) == outdated.as_deref()) {
+            return Err(failed("it has not restarted"));
+        }
+        let differs = |(flag, digest): &(&str, &str)| wanted.get(flag).is_some_and(|wanted| wanted != digest);
+        if let Some((flag, _)) = access_digests(&page).into_iter().find(differs) {
+            return Err(failed(format!("it runs with another --{flag} than that of the bundle")));
+        }
+        client.get(&format!("{url}/readyz")).await
+    };
+
+    let deadline = Instant::now() + time_limit;
+    while let Err(problem) = check().await {
+        if Instant::now() >= deadline {
+            return Err(Failure::with_help(
+                format!("the API server is not ready after {time_limit:?}: {problem}"),
+                help,
+            ));
+        }
+        sleep(PROBE_INTERVAL).await;
+    }
+    Ok(())
+}
+
 /// The machines without which a new cluster can't form; `None` if the member may become ready by itself.
 ///
 /// # Errors
@@ -82,7 +125,7 @@ async fn missing_founders(bundle: &Bundle, client: &PageClient) -> Result<Option
                 "this machine is installed, but its member has no quorum without these:{}",
                 reasons(&absent)
             ),
-            "go on with `pintle install` there. If a majority has lost its data, see docs/install/systemd.md",
+            "go on with `pintle install` there. If a majority has lost its data, see docs/install/chores.md",
         ));
     }
     Ok(None)

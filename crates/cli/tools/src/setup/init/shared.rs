@@ -1,0 +1,168 @@
+//! The files of the operator's directory that all machines get: flags, policies, the revocation list, and keys.
+
+use super::directory::{Age, Directory};
+use super::{InitArgs, random_text};
+use crate::ctl::read_certificates;
+use crate::setup::changes::{Readers, read};
+use crate::setup::cluster::{Backups, Cluster, Installation};
+use crate::setup::keys;
+use crate::setup::layout::{
+    APISERVER_FLAGS, ARCHIVE_CREDENTIALS, ARCHIVE_KEY, AUDIT_POLICY, CA, ENCRYPTION, FILES, KUBEADM_CONFIG,
+    REVOCATIONS, USERS, is_plain_name,
+};
+use crate::setup::settings::packaged;
+use pintle_archive::Keys;
+use pintle_command::failure::Failure;
+use pintle_command::pki::{self, CertificateSource, Revoked};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use time::OffsetDateTime;
+
+const FLAGS_TEMPLATE: &str = "\
+# Flags for all API servers, one on each line. Each replaces Pintle's flag of that name, and an empty one removes it.
+# The files in `files` reach the API servers as /etc/pintle/files/NAME. After a change, run `pintle init`, and install
+# the new bundles. For example:
+#
+# --authentication-config=/etc/pintle/files/authentication.yaml
+# --event-ttl=2h
+";
+
+const CREDENTIALS_TEMPLATE: &str = "\
+# Variables of the archivers, for `pintle init --backup-to s3://BUCKET/PREFIX`. For example:
+#
+# AWS_ACCESS_KEY_ID=...
+# AWS_SECRET_ACCESS_KEY=...
+# AWS_REGION=eu-west-1
+";
+
+const KUBEADM_TEMPLATE: &str = "\
+# kubeadm's configuration, to which you can add a KubeletConfiguration and other documents. `pintle init` adds the addresses.
+# `kubeadm init` stores it in the cluster, so later changes only reach the InitConfiguration and the JoinConfiguration.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+networking:
+  podSubnet: 10.244.0.0/16
+";
+
+/// Reads the files, and generates those that the directory never had. Returns the certificates that `--revoke` names.
+pub(super) fn add(
+    directory: &mut Directory,
+    cluster: &Cluster,
+    args: &InitArgs,
+    now: OffsetDateTime,
+) -> Result<Vec<Revoked>, Failure> {
+    let mut templates = vec![
+        (APISERVER_FLAGS, FLAGS_TEMPLATE, Readers::Everybody),
+        (AUDIT_POLICY, packaged!("audit-policy.yaml"), Readers::Everybody),
+    ];
+    if cluster.backups != Backups::Off {
+        templates.push((ARCHIVE_CREDENTIALS, CREDENTIALS_TEMPLATE, Readers::Owner));
+        directory.generated_once(ARCHIVE_KEY, age(cluster, ARCHIVE_KEY), Readers::Owner, || {
+            Ok(Keys::generate())
+        })?;
+    }
+    if cluster.installation != Installation::Systemd {
+        templates.push((KUBEADM_CONFIG, KUBEADM_TEMPLATE, Readers::Everybody));
+    }
+    for (name, template, readers) in templates {
+        directory.generated_once(name, age(cluster, name), readers, || Ok(template.to_owned()))?;
+    }
+
+    add_encryption(directory, args)?;
+    add_own_files(directory)?;
+    add_revocations(directory, cluster, args, now)
+}
+
+/// A lost list of revocations or of flags must not come back empty.
+fn age(cluster: &Cluster, name: &str) -> Age {
+    if cluster.issued.has_any(name) { Age::InUse } else { Age::New }
+}
+
+fn add_encryption(directory: &mut Directory, args: &InitArgs) -> Result<(), Failure> {
+    let text = directory.permanent(ENCRYPTION, Readers::Owner, || Ok(keys::first(&random_text()?)))?;
+    if !args.rotate_key {
+        return Ok(());
+    }
+
+    let rotated = keys::rotated(&text, &random_text()?).map_err(|problem| {
+        let path = directory.path(ENCRYPTION);
+        Failure::with_help(format!("{} {problem}", path.display()), "see docs/guides/encryption.md")
+    })?;
+    directory.set(ENCRYPTION, rotated, Readers::Owner)
+}
+
+fn add_own_files(directory: &mut Directory) -> Result<(), Failure> {
+    for path in files_in(&directory.path(FILES))? {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        // Editors and file managers leave such files.
+        if name.starts_with('.') || name.ends_with('~') {
+            continue;
+        }
+        if !is_plain_name(&name) {
+            let problem = format!("{} has other characters than letters, digits and `-._`", path.display());
+            return Err(Failure::with_help(problem, "rename it"));
+        }
+        directory.files.extend(read(&path)?.map(|text| (format!("{FILES}/{name}"), text)));
+    }
+    Ok(())
+}
+
+fn add_revocations(
+    directory: &mut Directory,
+    cluster: &Cluster,
+    args: &InitArgs,
+    now: OffsetDateTime,
+) -> Result<Vec<Revoked>, Failure> {
+    let mut certificates = Vec::new();
+    for name in &args.revoke {
+        certificates.extend(certificates_of(directory, name)?);
+    }
+
+    let path = directory.path(REVOCATIONS);
+    let [authority, key] = [CA.certificate(), CA.key()].map(|name| directory.files[&name].clone());
+    let revoke = |list: Option<&str>, certificates: &[CertificateSource]| {
+        pki::with_revoked(&path, list, &authority, &key, certificates, now)
+    };
+
+    let generate = || Ok(revoke(None, &[])?.0);
+    let list =
+        directory.generated_once(REVOCATIONS, age(cluster, REVOCATIONS), Readers::Everybody, generate)?;
+    if certificates.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let (list, revoked) = revoke(Some(&list), &certificates)?;
+    directory.set(REVOCATIONS, list, Readers::Everybody)?;
+    Ok(revoked)
+}
+
+/// All certificates that `pintle kubeconfig` has issued to a user, or else those in the file of that name.
+fn certificates_of(directory: &Directory, name: &str) -> Result<Vec<CertificateSource>, Failure> {
+    let mut paths =
+        if name.contains('/') { Vec::new() } else { files_in(&directory.path(USERS).join(name))? };
+    if paths.is_empty() {
+        if !Path::new(name).is_file() {
+            return Err(Failure::with_help(
+                format!("{name:?} is neither a user in {} nor a file", directory.path(USERS).display()),
+                "name a user of `pintle kubeconfig`, a kubeconfig or a certificate",
+            ));
+        }
+        paths.push(name.into());
+    }
+
+    let mut certificates = Vec::new();
+    for path in paths {
+        certificates.extend(read_certificates(&path)?);
+    }
+    Ok(certificates)
+}
+
+/// A missing directory counts as empty.
+fn files_in(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
+    match std::fs::read_dir(directory) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        entries => entries
+            .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect())
+            .map_err(|error| Failure::file(directory, &error, "check the path and its permissions")),
+    }
+}
