@@ -3,6 +3,10 @@
 # docs/install/kubeadm.md has their order. A step that failed or was interrupted can be repeated.
 #
 #     migrate.sh apiserver pintle|stock            replace the API server, and wait until it is ready
+#     migrate.sh storage pintle [--dry-run]        replace etcd; run it on all nodes at the same time
+#
+# The way back to etcd has single steps, which also work in the other direction:
+#
 #     migrate.sh stop-apiserver                    stop the API server
 #     migrate.sh save DIRECTORY                    save a snapshot and the list of members in a new directory
 #     migrate.sh stop-storage DIRECTORY            stop the member, if the snapshot has all writes of this node
@@ -43,7 +47,7 @@ wait_until() {
             fail "timed out waiting until $what: $output" \
                 "read the container's log with crictl, and repeat this step"
         fi
-        sleep 1
+        sleep 0.2
     done
 }
 
@@ -243,12 +247,12 @@ start_apiserver() {
 
 # Storage.
 
-# Runs `pintle ctl` on the member of this node.
+# Runs `pintle ctl` on the member of this node. The variable `limit` replaces the timeout.
 ctl() {
     local urls ca
     urls=$(etcd_flag advertise-client-urls)
     ca=$(etcd_flag trusted-ca-file)
-    pintle ctl --endpoints="$urls" --dial-timeout=30s --command-timeout=30s --cacert="$ca" \
+    pintle ctl --endpoints="$urls" --dial-timeout="${limit:-30s}" --command-timeout="${limit:-30s}" --cacert="$ca" \
         --cert="${ca%/*}/healthcheck-client.crt" --key="${ca%/*}/healthcheck-client.key" "$@"
 }
 
@@ -283,9 +287,9 @@ require_complete_snapshot() {
     fi
 }
 
-# Writes the data of this member to a new directory.
+# restore_into TARGET DIRECTORY SNAPSHOT NEW: writes the data of this member to a new directory.
 restore_into() {
-    local target=$1 directory=$2 new=$3 token member
+    local target=$1 directory=$2 snapshot=$2/$3 new=$4 token member
     # The manifest names this member, but not always the others.
     member=(
         --data-dir="$new"
@@ -296,19 +300,153 @@ restore_into() {
 
     if [ "$target" = pintle ]; then
         token=$(etcd_flag initial-cluster-token)
-        pintle ctl snapshot restore "$directory/snapshot.db" "${member[@]}" \
+        pintle ctl snapshot restore "$snapshot" "${member[@]}" \
             --initial-cluster-token="${token:-etcd-cluster}" --write-out=json > /dev/null
     else
         # As in Pintle, members of different snapshots must reject each other. etcd only derives IDs from the token.
         token=restored-$(snapshot_revision "$directory")
         rm -f "$directory/etcd.db"
-        pintle ctl snapshot export "$directory/snapshot.db" "$directory/etcd.db" > /dev/null
+        pintle ctl snapshot export "$snapshot" "$directory/etcd.db" > /dev/null
         "$etcdutl" snapshot restore "$directory/etcd.db" "${member[@]}" --initial-cluster-token="$token"
         rm "$directory/etcd.db"
     fi
 }
 
+# Writes the members in the form of --initial-cluster.
+save_members() {
+    local members
+    members=$(ctl member list)
+    if grep -q ', unstarted,\|, true$' <<< "$members"; then
+        fail "a member has not started, or is a learner: $members" "finish its join, or remove it"
+    fi
+    awk -F ', ' '{ count = split($4, urls, ","); for (i = 1; i <= count; i++) print $3 "=" urls[i] }' <<< "$members" |
+        paste -s -d , > "$1"
+}
+
+# Moves the data of the stopped member aside, and that in `restoring` into its place. The data directory may be a mount
+# point, so its content is replaced.
+swap_data() {
+    local data=$1 old entry
+    touch "$state/restoring"
+    sync "$state"
+    old=$(mktemp -d "$data/replaced-$(date -u +%Y%m%dT%H%M%SZ)-XXX")
+    for entry in "$data"/*; do
+        case ${entry##*/} in
+            restoring | replaced-* | lost+found) ;;
+            *) mv "$entry" "$old" ;;
+        esac
+    done
+    mv "$data"/restoring/* "$data"
+    rmdir "$data/restoring"
+    sync --file-system "$data"
+    echo "Restored $data. The previous data is in $old"
+}
+
+# The move in one step. The nodes meet at these keys, and then the alarm CORRUPT stops all members of etcd at one
+# revision. So each node gets the same data from its own member, and no API server has to stop.
+
+ready_keys=/pintle-migration/
+moving=$state/moving
+
+is_frozen() {
+    local status
+    status=$(limit=2s ctl endpoint status) && [[ $status == *CORRUPT* ]]
+}
+
+# Succeeds when all nodes have come this far. The first one that sees it freezes etcd, after which no key can be read.
+are_all_ready() {
+    local ready wanted
+    if is_frozen; then
+        return
+    fi
+    ready=$(limit=2s ctl get "$ready_keys" --prefix --keys-only | sed -n "s#^$ready_keys##p" | sort) || return
+    wanted=$(tr , '\n' < "$moving/members" | cut -d = -f 1 | sort -u)
+    if [ "$ready" != "$wanted" ]; then
+        echo "missing: $(comm -13 <(echo "$ready") <(echo "$wanted") | paste -s -d ' ')"
+        return 1
+    fi
+    limit=2s ctl alarm freeze
+}
+
+# Does all that the move does with the data, while etcd serves.
+rehearse() {
+    local data=$1
+    ctl endpoint health --cluster
+    save_members "$moving/members"
+    ctl snapshot save "$moving/rehearsal.db" > /dev/null
+    rm -rf "$data/restoring"
+    restore_into pintle "$moving" rehearsal.db "$data/restoring"
+    rm -r "$data/restoring" "$moving/rehearsal.db"
+    echo "The rehearsal of the restore has succeeded"
+}
+
+freeze_with_the_others() {
+    local key
+    key=$ready_keys$(etcd_flag name)
+    # The others must not go on without this node.
+    # shellcheck disable=SC2064 # The key is known now.
+    trap "limit=2s ctl del '$key' &> /dev/null || true" EXIT
+    ctl put "$key" ready > /dev/null
+    wait_until "this command has got so far on all nodes" are_all_ready
+    trap - EXIT
+}
+
+# etcd would wait half a minute for its watches. It has nothing left to write.
+kill_etcd() {
+    local id
+    [ ! -e "$manifests/etcd.yaml" ] || mv "$manifests/etcd.yaml" "$state/etcd.yaml"
+    for id in $(containers etcd); do
+        crictl stop --timeout 0 "$id" > /dev/null || has_ended etcd
+    done
+    wait_until "etcd has stopped" has_ended etcd
+}
+
 # Steps.
+
+step_storage() {
+    local is_dry_run=$1 current data endpoint
+    read_etcd_command
+    current=$(implementation etcd)
+    data=$(data_directory)
+    endpoint=$(apiserver_endpoint)
+    [ ! -e "$state/revision" ] || fail "a move in single steps has begun" "finish that first"
+
+    if [ "$current" = stock ] && [ ! -e "$moving/snapshot.db" ]; then
+        require_switch etcd pintle
+        [ -n "$(containers etcd)" ] || fail "crictl lists no container of etcd" \
+            "start it, or set the kubelet's runtime in /etc/crictl.yaml or CONTAINER_RUNTIME_ENDPOINT"
+        mkdir -p "$moving"
+        # Only a run that was interrupted after its rehearsal may find etcd frozen.
+        if [ ! -s "$moving/members" ] || ! is_frozen; then
+            rehearse "$data"
+        fi
+        if $is_dry_run; then
+            rm "$moving/members"
+            return
+        fi
+        freeze_with_the_others
+        # Without the warning that no member serves a read.
+        limit=2s ctl snapshot save "$moving/snapshot.db" &> "$moving/log" ||
+            fail "etcd is frozen, and its snapshot has failed: $(cat "$moving/log")" "repeat this step"
+    fi
+    ! $is_dry_run || return 0
+
+    if [ "$current" = stock ]; then
+        rm -rf "$data/restoring"
+        restore_into pintle "$moving" snapshot.db "$data/restoring"
+        kill_etcd
+        swap_data "$data"
+        switch_to etcd pintle
+    fi
+    [ ! -e "$moving" ] || rm -f "$state/restoring"
+    step_start_storage
+
+    wait_until "the member of this node is healthy" ctl endpoint health
+    ctl del "$ready_keys" --prefix > /dev/null
+    rm -rf "$moving"
+    wait_until "the API server at $endpoint is ready" is_ready "$endpoint"
+    announce_history
+}
 
 step_apiserver() {
     local target=$1 current
@@ -346,20 +484,15 @@ step_stop_apiserver() {
 }
 
 step_save() {
-    local directory=$1 members
+    local directory=$1
     read_etcd_command
     require_stopped kube-apiserver stop-apiserver
     [ ! -s "$directory/members" ] || fail "$directory has a snapshot already" "choose a new directory"
 
-    members=$(ctl member list)
-    if grep -q ', unstarted,\|, true$' <<< "$members"; then
-        fail "a member has not started, or is a learner: $members" "finish its join, or remove it"
-    fi
-
     mkdir -p "$directory"
+    save_members "$directory/members.new"
     ctl snapshot save "$directory/snapshot.db"
-    awk -F ', ' '{ count = split($4, urls, ","); for (i = 1; i <= count; i++) print $3 "=" urls[i] }' <<< "$members" |
-        paste -s -d , > "$directory/members"
+    mv "$directory/members.new" "$directory/members"
 }
 
 step_stop_storage() {
@@ -369,7 +502,7 @@ step_stop_storage() {
 
 # Also if the member stays what it is: after a move that only some nodes have made, all need the same new data.
 step_restore() {
-    local target=$1 directory=$2 current data old entry
+    local target=$1 directory=$2 current data
     read_etcd_command
     current=$(implementation etcd)
     require_stopped etcd "stop-storage $directory"
@@ -377,25 +510,11 @@ step_restore() {
     [ "$current" = "$target" ] || require_switch etcd "$target"
     data=$(data_directory)
 
-    # The data directory may be a mount point, so its content is replaced.
     rm -rf "$data/restoring"
-    restore_into "$target" "$directory" "$data/restoring"
-    touch "$state/restoring"
-    sync "$state"
-    old=$(mktemp -d "$data/replaced-$(date -u +%Y%m%dT%H%M%SZ)-XXX")
-    for entry in "$data"/*; do
-        case ${entry##*/} in
-            restoring | replaced-* | lost+found) ;;
-            *) mv "$entry" "$old" ;;
-        esac
-    done
-    mv "$data"/restoring/* "$data"
-    rmdir "$data/restoring"
-    sync --file-system "$data"
-
+    restore_into "$target" "$directory" snapshot.db "$data/restoring"
+    swap_data "$data"
     [ "$current" = "$target" ] || switch_to etcd "$target"
     rm "$state/restoring"
-    echo "Restored $data. The previous data is in $old"
     [ "$target" = stock ] || announce_history
 }
 
@@ -405,7 +524,7 @@ announce_history() {
     retention=$(container_field etcd ".env[?(@.name=='ETCD_HISTORY_RETENTION')].value")
     if [[ $retention == *[1-9]* ]]; then
         echo "History is on, so that you can undo mistakes: deleted Secrets stay in $(data_directory)/history for $retention."
-        echo "To turn it off, set ETCD_HISTORY_RETENTION to \"0\" in $state/etcd.yaml and in $kubernetes/patches now."
+        echo "To turn it off, set ETCD_HISTORY_RETENTION to \"0\" in $(manifest etcd) and in $kubernetes/patches now."
     fi
 }
 
@@ -427,6 +546,8 @@ step_start_apiserver() {
 
 case "$#:${1:-}:${2:-}" in
     2:apiserver:pintle | 2:apiserver:stock) step_apiserver "$2" ;;
+    2:storage:pintle) step_storage false ;;
+    3:storage:pintle) if [ "$3" = --dry-run ]; then step_storage true; else usage; fi ;;
     1:stop-apiserver:) step_stop_apiserver ;;
     2:save:?*) step_save "$2" ;;
     2:stop-storage:?*) step_stop_storage "$2" ;;

@@ -7,6 +7,17 @@ use pintle_tests::manual;
 
 const PAGE: &str = "install/kubeadm.md";
 
+const WRITE_OBJECTS: &str = r#"for number in $(seq 1000); do
+    echo "{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\", \"metadata\": {\"name\": \"object-$number\"}}"
+done | kubectl create --validate=false --filename - >/dev/null"#;
+/// Appends the name and the time of each successful write to the file `written`.
+const WRITE_UNTIL_STOPPED: &str = "number=0; until [ -e stop ]; do number=$((number + 1))
+    timeout 2 kubectl create configmap write-$number && echo write-$number $(date +%s.%N) >>written; sleep 0.2
+done";
+/// Prints its length and its beginning.
+const LONGEST_GAP: &str = r#"awk 'NR > 1 && $2 - last > gap { gap = $2 - last; since = last } { last = $2 }
+    END { printf "%.3f %.3f", gap, since }' written"#;
+
 /// Heading in the manual, name for the workload, and the programs of [`TIERS`] afterwards.
 type Section = (&'static str, &'static str, [&'static str; 2]);
 
@@ -66,10 +77,38 @@ async fn follow(cluster: &Cluster, heading: &str) {
             for node in cluster.control_planes() {
                 node.run(&script).await;
             }
+        } else if command.ends_with("migrate.sh storage pintle") {
+            move_storage(cluster, &script).await;
         } else {
             cluster.on_control_planes(&script).await;
         }
     }
+}
+
+/// Prints the longest time between two successful writes. No acknowledged write may be lost.
+async fn move_storage(cluster: &Cluster, script: &str) {
+    let gateway = &cluster.gateway;
+    gateway.run(WRITE_OBJECTS).await;
+    gateway
+        .run(&format!("rm -f stop; setsid --fork bash -c '{WRITE_UNTIL_STOPPED}' &>/var/log/writes.log"))
+        .await;
+
+    cluster.on_control_planes(script).await;
+    gateway.run("kubectl create job moved --image stand-in.test/busybox:1 -- true").await;
+    gateway.until("kubectl get pods --selector job-name=moved --output jsonpath={.items[0].spec.nodeName} | grep node").await;
+    let scheduled = gateway.run("date +%s.%N; sleep 2; touch stop; sleep 3").await;
+
+    let gap = gateway.run(LONGEST_GAP).await;
+    let [gap, since] = Vec::from_iter(gap.split(' ').map(|number| number.parse::<f64>().unwrap()))[..] else {
+        panic!("{gap}")
+    };
+    let scheduled = scheduled.parse::<f64>().unwrap() - since;
+    step(&format!(
+        "Writes have failed for {gap:.1} s, and a new Pod was scheduled {scheduled:.1} s after they stopped"
+    ));
+
+    let stored = "kubectl get configmaps --output name | cut -d / -f 2 | sort";
+    assert_eq!(gateway.run(&format!("comm -23 <(cut -d ' ' -f 1 written | sort) <({stored})")).await, "");
 }
 
 async fn copy_from_first_node(cluster: &Cluster, directory: &str) {

@@ -2,6 +2,7 @@
 
 use super::{config_map, exists, kube_apiserver};
 use crate::support::CONFIG_MAPS;
+use futures_util::future::join_all;
 use pintle_meta::{Object, Value};
 use pintle_tests::manual;
 use pintle_tests::program::{self, ProgramOutput};
@@ -101,7 +102,7 @@ async fn other_version_stops_nothing(nodes: &mut Nodes) {
     assert!(nodes.nodes[0].path("manifests/kube-apiserver.yaml").exists());
 }
 
-/// The way back from step 3.4. The other nodes still have the data of the old etcd cluster.
+/// A move in single steps, and its way back. The other nodes still have the data of the old etcd cluster.
 async fn move_of_one_member_is_undone(nodes: &mut Nodes) {
     let before = objects(&mut nodes.connect(0).await).await;
     nodes.run_on_all(&format!("{MIGRATE} stop-apiserver")).await;
@@ -132,16 +133,16 @@ async fn members_have_their_urls(nodes: &mut Nodes) -> String {
     members
 }
 
-/// The snapshot of the first move is still there, and lacks the writes since then.
+/// The snapshot of the way back is still there, and lacks the writes since then.
 async fn steps_that_would_lose_writes_fail(nodes: &mut Nodes) {
-    let stop_storage = format!("{MIGRATE} stop-storage /root/to-pintle");
+    let stop_storage = format!("{MIGRATE} stop-storage /root/to-etcd");
     nodes.run(0, &stop_storage).await.assert_failure("kube-apiserver still runs on this node");
     let save = format!("{MIGRATE} save /root/early");
     nodes.run(0, &save).await.assert_failure("kube-apiserver still runs on this node");
 
     nodes.run(0, &format!("{MIGRATE} stop-apiserver")).await.assert_success();
     nodes.run(0, &stop_storage).await.assert_failure("the snapshot ends at revision");
-    let restore = format!("{MIGRATE} restore pintle /root/to-pintle");
+    let restore = format!("{MIGRATE} restore pintle /root/to-etcd");
     nodes.run(0, &restore).await.assert_failure("etcd still runs on this node");
 }
 
@@ -164,6 +165,8 @@ impl Nodes {
         for line in &manual::commands(RUNBOOK, heading) {
             if line.starts_with(&format!("{MIGRATE} save ")) {
                 self.run(0, line).await.assert_success();
+            } else if line.ends_with(" storage pintle") {
+                self.run_at_once(line).await;
             } else {
                 self.run_on_all(line).await;
             }
@@ -194,13 +197,27 @@ impl Nodes {
         }
     }
 
-    /// Runs a line on one node, while the kubelets of all nodes work.
+    async fn run_at_once(&mut self, line: &str) {
+        let running = join_all((0..self.nodes.len()).map(|index| self.start(index, line)));
+        for ended in self.with_kubelets(running).await {
+            assert!(ended.assert_success().contains("deleted Secrets stay"));
+        }
+    }
+
     async fn run(&mut self, index: usize, line: &str) -> ProgramOutput {
+        self.with_kubelets(self.start(index, line)).await
+    }
+
+    fn start(&self, index: usize, line: &str) -> impl Future<Output = ProgramOutput> + use<> {
         let line = line.replace("/root/", &format!("{}/", self.home.path().display()));
         let mut shell = self.nodes[index].shell(&line);
         shell.current_dir(pintle_skip::repository());
+        program::run(shell, "", TIMEOUT)
+    }
 
-        let mut running = std::pin::pin!(program::run(shell, "", TIMEOUT));
+    /// Waits for commands, while the kubelets of all nodes work.
+    async fn with_kubelets<T>(&mut self, running: impl Future<Output = T>) -> T {
+        let mut running = std::pin::pin!(running);
         loop {
             // Before the command begins, too: the previous one may have changed a manifest.
             self.nodes.iter_mut().for_each(KubeadmNode::sync_pods);
