@@ -12,6 +12,7 @@
 
 mod cluster;
 mod files;
+mod first_cluster;
 mod host;
 mod old_deletion;
 mod progress;
@@ -150,7 +151,7 @@ pub(crate) enum Task {
 #[derive(clap::Args)]
 pub(crate) struct TestArgs {
     /// Scenarios to run, each in a new cluster
-    #[arg(default_value = "pods")]
+    #[arg(default_values = ["pods", "machines"])]
     scenarios: Vec<Scenario>,
     /// Run all scenarios
     #[arg(long, conflicts_with = "scenarios")]

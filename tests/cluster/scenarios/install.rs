@@ -13,6 +13,7 @@ const PAGE: &str = "install/systemd.md";
 const CERTIFICATES: &str = "operations/certificates.md";
 /// All hosts see this directory, so no bundle has to be copied.
 const PRELUDE: &str = "cd /shared; export KUBECONFIG=/shared/cluster/admin.conf";
+const SERVER_PROCESSES: &str = "systemctl show --property MainPID pintle-apiserver pintle-storage";
 
 pub(super) async fn run(cluster: &Cluster) {
     let [first, second, third, fourth] = &cluster.nodes[..] else {
@@ -43,14 +44,14 @@ pub(super) async fn run(cluster: &Cluster) {
         renew(&[first, second, third]).await;
         step("Replacing a machine that has died");
         third.run("ip link set eth0 down").await;
-        let [replace] = manual::code_blocks(PAGE, "Replace a machine");
+        let [_, replace] = manual::code_blocks(crate::first_cluster::CHORES, "Replace a machine");
         run_on(first, &replace).await;
         install_all(&[fourth, first, second]).await;
         renew(&[first, second, fourth]).await;
 
         step("Installing an emptied machine again");
         second
-            .run("systemctl stop pintle-apiserver pintle-storage; rm --recursive /etc/pintle /var/lib/pintle")
+            .run("systemctl stop pintle-archive pintle-apiserver pintle-storage; rm --recursive /etc/pintle /var/lib/pintle")
             .await;
         refuses_other_keys(second).await;
         install_all(&[second]).await;
@@ -58,6 +59,11 @@ pub(super) async fn run(cluster: &Cluster) {
     };
     verify_during(&cluster.gateway, &["10.0.0.1", "10.0.0.2"], Duration::from_secs(200), changes).await;
     shows_only_valid_certificates(first).await;
+
+    run_on(first, "pintle init --renew --validity 1h").await;
+    install_all(&[first, second, fourth]).await;
+    super::chores::rotate_key(first, &[first, second, fourth]).await;
+    super::chores::restore_time(first, &[first, second, fourth]).await;
 }
 
 async fn run_on(node: &Host, script: &str) -> String {
@@ -78,11 +84,11 @@ async fn install_all(nodes: &[&Host]) {
 
 async fn renew(nodes: &[&Host]) {
     step("Renewing the certificates");
-    let processes = nodes[0].run("pgrep --exact pintle").await;
+    let processes = nodes[0].run(SERVER_PROCESSES).await;
     let [renew] = manual::code_blocks(CERTIFICATES, "Renew them");
     run_on(nodes[0], &renew).await;
     install_all(nodes).await;
-    assert_eq!(nodes[0].run("pgrep --exact pintle").await, processes);
+    assert_eq!(nodes[0].run(SERVER_PROCESSES).await, processes);
 }
 
 async fn refuses_other_keys(node: &Host) {

@@ -2,13 +2,14 @@
 
 mod chart;
 mod chart_upgrade;
+mod chores;
 mod high_availability;
 mod install;
+mod machines;
 mod migration;
 mod names;
 mod pods;
 mod restore;
-mod systemd;
 mod undelete;
 mod versions;
 
@@ -21,6 +22,10 @@ use std::fmt;
 pub(crate) enum Scenario {
     /// One node: logs, exec, port-forward, tokens, ConfigMaps, and a crash
     Pods,
+    /// From empty hosts to three machines and a worker: each machine is cut off, and one is replaced
+    Machines,
+    /// In that cluster: a changed setting, a new key, a restore, and kubeadm upgrade
+    Chores,
     /// Three control plane nodes: a replaced node, a partition, and a crash
     HighAvailability,
     /// The move from kube-apiserver and etcd to Pintle, and back
@@ -35,8 +40,6 @@ pub(crate) enum Scenario {
     Chart,
     /// The upgrade of the Helm chart from the last release
     ChartUpgrade,
-    /// From empty hosts to a cluster, with Pintle under systemd
-    Systemd,
     /// pintle init and install: certificates are renewed and machines replaced, under load
     Install,
     /// Members with DNS names and IPv6 change their addresses, under load
@@ -59,14 +62,16 @@ impl Scenario {
                 Topology { control_planes: 1, workers: 2, implementation: Pintle }
             }
             Scenario::Install => Topology { control_planes: 4, workers: 0, implementation: Pintle },
-            Scenario::Systemd => Topology { control_planes: 1, workers: 1, implementation: Pintle },
+            // The second worker is the spare machine.
+            Scenario::Machines => Topology { control_planes: 3, workers: 2, implementation: Pintle },
+            Scenario::Chores => Topology { control_planes: 3, workers: 1, implementation: Pintle },
         }
     }
 
     /// Takes hosts that have just booted.
     pub(crate) async fn run(self, cluster: &Cluster) {
         match self {
-            Scenario::Systemd => cluster.prepare_nodes().await,
+            Scenario::Machines | Scenario::Chores => crate::first_cluster::create(cluster).await,
             Scenario::Install | Scenario::Names => cluster.start_empty().await,
             _ => cluster.create().await,
         }
@@ -82,7 +87,8 @@ impl Scenario {
             Scenario::ChartUpgrade => chart_upgrade::run(cluster).await,
             Scenario::Install => install::run(cluster).await,
             Scenario::Names => names::run(cluster).await,
-            Scenario::Systemd => systemd::run(cluster).await,
+            Scenario::Machines => machines::run(cluster).await,
+            Scenario::Chores => chores::run(cluster).await,
         }
     }
 }
