@@ -196,6 +196,11 @@ has_ended() {
     running=$(containers "$1") && [ -z "$running" ]
 }
 
+is_running() {
+    local running
+    running=$(containers "$1") && [ -n "$running" ]
+}
+
 stop() {
     local file
     file=$(manifest "$1")
@@ -343,7 +348,7 @@ swap_data() {
 }
 
 # The move in one step. The nodes meet at these keys, and then the alarm CORRUPT stops all members of etcd at one
-# revision. So each node gets the same data from its own member, and no API server has to stop.
+# revision. So each node gets the same data from its own member.
 
 ready_keys=/pintle-migration/
 moving=$state/moving
@@ -391,14 +396,15 @@ freeze_with_the_others() {
     trap - EXIT
 }
 
-# etcd would wait half a minute for its watches. It has nothing left to write.
-kill_etcd() {
+# Like `stop`, but at once. etcd would wait half a minute for its watches, although it is frozen.
+kill_component() {
     local id
-    [ ! -e "$manifests/etcd.yaml" ] || mv "$manifests/etcd.yaml" "$state/etcd.yaml"
-    for id in $(containers etcd); do
-        crictl stop --timeout 0 "$id" > /dev/null || has_ended etcd
+    [ ! -e "$manifests/$1.yaml" ] || mv "$manifests/$1.yaml" "$state/$1.yaml"
+    for id in $(containers "$1"); do
+        # The container may have ended by itself. The wait notices any other failure.
+        crictl stop --timeout 0 "$id" &> /dev/null || true
     done
-    wait_until "etcd has stopped" has_ended etcd
+    wait_until "$1 has stopped" has_ended "$1"
 }
 
 # Steps.
@@ -413,7 +419,7 @@ step_storage() {
 
     if [ "$current" = stock ] && [ ! -e "$moving/snapshot.db" ]; then
         require_switch etcd pintle
-        [ -n "$(containers etcd)" ] || fail "crictl lists no container of etcd" \
+        is_running etcd || fail "crictl lists no container of etcd" \
             "start it, or set the kubelet's runtime in /etc/crictl.yaml or CONTAINER_RUNTIME_ENDPOINT"
         mkdir -p "$moving"
         # Only a run that was interrupted after its rehearsal may find etcd frozen.
@@ -432,15 +438,19 @@ step_storage() {
     ! $is_dry_run || return 0
 
     if [ "$current" = stock ]; then
+        # Before the kubelet starts the new member, it calls the API server. That would make it wait for storage.
+        kill_component kube-apiserver
+        kill_component etcd
         rm -rf "$data/restoring"
         restore_into pintle "$moving" snapshot.db "$data/restoring"
-        kill_etcd
         swap_data "$data"
         switch_to etcd pintle
     fi
     [ ! -e "$moving" ] || rm -f "$state/restoring"
     step_start_storage
 
+    wait_until "the member of this node runs" is_running etcd
+    start kube-apiserver
     wait_until "the member of this node is healthy" ctl endpoint health
     ctl del "$ready_keys" --prefix > /dev/null
     rm -rf "$moving"
