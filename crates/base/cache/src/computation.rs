@@ -40,6 +40,11 @@ pub struct Claim<'a, K: CacheKey, V, E> {
 pub struct Pending<V, E>(Arc<Computation<V, E>>);
 
 impl<K: CacheKey, V: CacheValue, E> Cache<K, V, E> {
+    /// Whether a caller is computing the value of a key.
+    pub fn is_pending(&self, key: &K) -> bool {
+        self.computations.lock().contains_key(key)
+    }
+
     /// The value of a key, or else a part in its computation.
     pub fn lookup(&self, key: K) -> Lookup<'_, K, V, E> {
         if let Some(value) = self.get(&key) {

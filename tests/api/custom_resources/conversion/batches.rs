@@ -53,6 +53,19 @@ async fn streaming_list_costs_one_call_and_later_readers_none() {
 }
 
 #[tokio::test]
+async fn list_of_few_large_objects_converts_each_once() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    for name in 0..8 {
+        cluster.ok("POST", V1, &tab("v1", &name.to_string(), &json!({"a": "x".repeat(200_000)}))).await;
+    }
+
+    for _ in 0..2 {
+        assert_eq!(cluster.names(V2).await.len(), 8);
+    }
+    assert_eq!(webhook.received().concat().matches(r#""kind":"Tab""#).count(), 8);
+}
+
+#[tokio::test]
 async fn watch_that_is_behind_converts_its_changes_together() {
     let (mut cluster, webhook) = start_with_webhook().await;
     let first = create_objects(&mut cluster).await;

@@ -22,6 +22,9 @@ const CALL_BYTES: usize = 8 << 20;
 const RESULT_BYTES: usize = 2 << 20;
 /// Bytes of a result in the cache besides its entry.
 const OVERHEAD: usize = 160;
+/// A call ends with the request that has begun it. After this many have ended so, a request that has waited for them makes its
+/// own. Otherwise clients with short timeouts could keep it waiting for ever.
+const ABANDONED_WAITS_MAX: usize = 2;
 
 pub(super) type ConversionCache = Cache<Key, Converted, Status>;
 
@@ -87,9 +90,11 @@ impl Conversions {
         entries: &[Arc<Entry>],
     ) -> Result<Vec<Arc<Entry>>, Status> {
         assert!(!entries.is_empty(), "a batch has an entry");
-        let batch = Batch { conversions: self, resource, to: version };
         let mut bytes_min = 0;
+        let mut abandoned_waits = 0;
         loop {
+            let waits_for_others = abandoned_waits < ABANDONED_WAITS_MAX;
+            let batch = Batch { conversions: self, resource, to: version, waits_for_others };
             let (count, estimate) = batch.measure(entries);
 
             // Before any key is claimed, so that no other request waits for the memory of this one.
@@ -110,6 +115,7 @@ impl Conversions {
             if !results.is_empty() {
                 return Ok(results);
             }
+            abandoned_waits += 1;
         }
     }
 }
@@ -119,6 +125,8 @@ struct Batch<'a> {
     conversions: &'a Conversions,
     resource: &'a Resource,
     to: &'a Version,
+    /// Whether it leaves an entry to another request that is converting it.
+    waits_for_others: bool,
 }
 
 /// State of one entry of a batch.
@@ -133,8 +141,17 @@ enum Slot<'a> {
 struct Own<'a> {
     stored: &'a Arc<Entry>,
     from: &'a Version,
-    /// `None` for an entry that was read for a single response.
-    claim: Option<Claim<'a, Key, Converted, Status>>,
+    destination: Destination<'a>,
+}
+
+/// Who else gets a result.
+enum Destination<'a> {
+    /// Nobody, because its entry was read for a single response.
+    Nobody,
+    /// The cache, and the requests that wait for it.
+    Claim(Claim<'a, Key, Converted, Status>),
+    /// Only the cache, because another request has the claim.
+    Cache(&'a ConversionCache, Key),
 }
 
 enum Decoded {
@@ -157,9 +174,15 @@ impl<'a> Batch<'a> {
 
             count += 1;
             let Some((_, stored)) = self.source(entry) else { continue };
-            match self.key(entry).and_then(|key| self.conversions.cache.get(&key)) {
-                Some(converted) => result_bytes += converted.result.size(),
-                None => call_bytes += work_size::of_encoded(stored),
+            let cache = &self.conversions.cache;
+            let key = self.key(entry);
+            if let Some(converted) = key.as_ref().and_then(|key| cache.get(key)) {
+                result_bytes += converted.result.size();
+            } else if self.waits_for_others && key.is_some_and(|key| cache.is_pending(&key)) {
+                // The request that converts it has reserved the memory for that.
+                result_bytes += stored.len();
+            } else {
+                call_bytes += work_size::of_encoded(stored);
             }
         }
         (count, call_bytes)
@@ -167,12 +190,15 @@ impl<'a> Batch<'a> {
 
     fn slot(&self, stored: &'a Arc<Entry>) -> Slot<'a> {
         let Some((from, _)) = self.source(stored) else { return Slot::Ended(Ok(Arc::clone(stored))) };
-        let Some(key) = self.key(stored) else { return Slot::Own(Own { stored, from, claim: None }) };
+        let own = |destination| Slot::Own(Own { stored, from, destination });
+        let Some(key) = self.key(stored) else { return own(Destination::Nobody) };
 
-        match self.conversions.cache.lookup(key) {
+        let cache = &self.conversions.cache;
+        match cache.lookup(key.clone()) {
             Lookup::Found(converted) => Slot::Ended(Ok(converted.result)),
-            Lookup::Claimed(claim) => Slot::Own(Own { stored, from, claim: Some(claim) }),
-            Lookup::Pending(pending) => Slot::Pending(pending),
+            Lookup::Claimed(claim) => own(Destination::Claim(claim)),
+            Lookup::Pending(pending) if self.waits_for_others => Slot::Pending(pending),
+            Lookup::Pending(_) => own(Destination::Cache(cache, key)),
         }
     }
 
@@ -251,17 +277,19 @@ impl<'a> Batch<'a> {
 impl Slot<'_> {
     /// Ends an own slot, and tells the requests that wait for it.
     fn end(&mut self, outcome: Result<&Value, Status>) {
-        let Slot::Own(Own { stored, claim, .. }) = self else {
+        let Slot::Own(Own { stored, destination, .. }) = self else {
             unreachable!("only an own slot is converted")
         };
         let outcome = outcome.map(|object| stored.with_value(form::converted_bytes(object)));
 
-        match (claim.take(), outcome.clone()) {
-            (Some(claim), Ok(result)) => {
-                claim.fill(OVERHEAD + result.size(), Converted { stored: Arc::downgrade(stored), result });
-            }
-            (Some(claim), Err(status)) => claim.fail(status),
-            (None, _) => {}
+        let cached = outcome
+            .clone()
+            .map(|result| (OVERHEAD + result.size(), Converted { stored: Arc::downgrade(stored), result }));
+        match (std::mem::replace(destination, Destination::Nobody), cached) {
+            (Destination::Claim(claim), Ok((bytes, converted))) => drop(claim.fill(bytes, converted)),
+            (Destination::Claim(claim), Err(status)) => claim.fail(status),
+            (Destination::Cache(cache, key), Ok((bytes, converted))) => cache.insert(key, bytes, converted),
+            (Destination::Cache(..), Err(_)) | (Destination::Nobody, _) => {}
         }
         *self = Slot::Ended(outcome);
     }

@@ -110,13 +110,55 @@ impl ResourceView {
         request: &ListRequest,
         filter: Option<Arc<dyn Filter>>,
     ) -> Result<ListReader> {
-        let cached = self.read_cache_for(request, filter.as_deref()).await?;
-        let cached = cached.map(Snapshot::check_readable).transpose()?;
+        let cached = self.readable_list(request, filter.as_deref()).await?;
         self.read_from(cached, request, filter).await
+    }
+
+    /// Like [`read_list`](Self::read_list), but the objects are converted, and then selected by `after_conversion`.
+    ///
+    /// # Errors
+    /// Those of [`read_list`](Self::read_list).
+    pub async fn read_converted_list(
+        &self,
+        request: &ListRequest,
+        filter: Option<Arc<dyn Filter>>,
+        converter: Arc<dyn Converter>,
+        after_conversion: Option<Arc<dyn Filter>>,
+    ) -> Result<ListReader> {
+        // The cached list stays also without a limit, because all objects are converted as one page, and then read again.
+        let cached = self.readable_list(request, filter.as_deref()).await?;
+        let mut reader = self.open_reader(cached, request, filter).await?;
+
+        let queue = ConversionQueue::new(converter);
+        reader.conversion =
+            Some(Box::new(Conversion { queue, filter: after_conversion, ahead_max: u64::MAX }));
+        Ok(reader)
+    }
+
+    async fn readable_list(
+        &self,
+        request: &ListRequest,
+        filter: Option<&dyn Filter>,
+    ) -> Result<Option<Snapshot>> {
+        self.read_cache_for(request, filter).await?.map(Snapshot::check_readable).transpose()
     }
 
     /// Starts to read from a cached list, or from storage if there is none.
     pub(super) async fn read_from(
+        &self,
+        cached: Option<Snapshot>,
+        request: &ListRequest,
+        filter: Option<Arc<dyn Filter>>,
+    ) -> Result<ListReader> {
+        let mut reader = self.open_reader(cached, request, filter).await?;
+        // With a limit the cached list stays, because it decides whether another page follows.
+        if reader.rest.is_none() && request.limit == 0 {
+            reader.release();
+        }
+        Ok(reader)
+    }
+
+    async fn open_reader(
         &self,
         cached: Option<Snapshot>,
         request: &ListRequest,
@@ -143,9 +185,6 @@ impl ResourceView {
 
             if reader.rest.is_some() {
                 reader.make_revocable();
-            } else if request.limit == 0 {
-                // With a limit the cached list stays, because it decides whether another page follows.
-                reader.release();
             }
             return Ok(reader);
         }
@@ -172,18 +211,6 @@ impl ListReader {
     /// Revision of the list.
     pub fn revision(&self) -> Revision {
         self.revision
-    }
-
-    /// The same list, whose objects are converted, and then selected by `filter`.
-    #[must_use]
-    pub fn converted_by(
-        mut self,
-        converter: Arc<dyn Converter>,
-        filter: Option<Arc<dyn Filter>>,
-    ) -> ListReader {
-        let queue = ConversionQueue::new(converter);
-        self.conversion = Some(Box::new(Conversion { queue, filter, ahead_max: u64::MAX }));
-        self
     }
 
     /// The next selected object; `None` at the end. Yields to other tasks, also while no object is selected.

@@ -244,11 +244,12 @@ impl ParamKind {
         selector: &LabelSelector,
         context: &AdmissionContext<'_>,
     ) -> Result<Vec<Param<'_>>, Status> {
-        let mut listed = view.read_list(request, None).await.map_err(cache_status)?;
         // The webhook may change labels.
-        if let Some(converter) = context.request.conversions.converter(endpoint, Reads::Objects) {
-            listed = listed.converted_by(converter, None);
-        }
+        let listed = match context.request.conversions.converter(endpoint, Reads::Objects) {
+            Some(converter) => Box::pin(view.read_converted_list(request, None, converter, None)).await,
+            None => view.read_list(request, None).await,
+        };
+        let mut listed = listed.map_err(cache_status)?;
 
         let mut params = Vec::new();
         let mut selected_bytes = 0;

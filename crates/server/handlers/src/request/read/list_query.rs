@@ -108,12 +108,13 @@ impl<'a> ListQuery<'a> {
         let mut filter: Option<Arc<dyn Filter>> =
             if self.selection.is_everything() { None } else { Some(Arc::new(self.selection.clone())) };
         let after_conversion = if self.selection.needs_converted_objects() { filter.take() } else { None };
-        let objects = self.view.read_list(&request, filter).await.map_err(|error| self.to_status(error))?;
-
-        Ok(match self.converter.clone() {
-            Some(converter) => objects.converted_by(converter, after_conversion),
-            None => objects,
-        })
+        let objects = match self.converter.clone() {
+            Some(converter) => {
+                Box::pin(self.view.read_converted_list(&request, filter, converter, after_conversion)).await
+            }
+            None => self.view.read_list(&request, filter).await,
+        };
+        objects.map_err(|error| self.to_status(error))
     }
 
     /// First page of `objects`, a new reader of [`read`](Self::read).
