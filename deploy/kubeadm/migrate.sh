@@ -396,15 +396,25 @@ freeze_with_the_others() {
     trap - EXIT
 }
 
-# Like `stop`, but at once. etcd would wait half a minute for its watches, although it is frozen.
-kill_component() {
+kill_containers() {
     local id
-    [ ! -e "$manifests/$1.yaml" ] || mv "$manifests/$1.yaml" "$state/$1.yaml"
     for id in $(containers "$1"); do
-        # The container may have ended by itself. The wait notices any other failure.
+        # The container may have ended by itself.
         crictl stop --timeout 0 "$id" &> /dev/null || true
     done
+}
+
+# Like `stop`, but at once. etcd would wait half a minute for its watches, although it is frozen.
+kill_component() {
+    [ ! -e "$manifests/$1.yaml" ] || mv "$manifests/$1.yaml" "$state/$1.yaml"
+    kill_containers "$1"
     wait_until "$1 has stopped" has_ended "$1"
+}
+
+# Their informers would back off for over a minute, in which the controller manager takes all nodes for dead.
+restart_controllers() {
+    kill_containers kube-controller-manager
+    kill_containers kube-scheduler
 }
 
 # Steps.
@@ -451,10 +461,12 @@ step_storage() {
 
     wait_until "the member of this node runs" is_running etcd
     start kube-apiserver
+    wait_until "the API server at $endpoint is ready" is_ready "$endpoint"
+    [ ! -e "$moving" ] || restart_controllers
+
     wait_until "the member of this node is healthy" ctl endpoint health
     ctl del "$ready_keys" --prefix > /dev/null
     rm -rf "$moving"
-    wait_until "the API server at $endpoint is ready" is_ready "$endpoint"
     announce_history
 }
 

@@ -17,6 +17,7 @@ use pintle_tests::{Implementation, manual};
 
 /// The containers that Pintle replaces.
 pub(crate) const TIERS: [&str; 2] = ["kube-apiserver", "etcd"];
+pub(crate) const CONTROLLERS: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
 
 const OF_USERS: &str = include_str!("../../deploy/kubeadm/config.yaml");
 const OF_NODES: &str = include_str!("manifests/kubeadm.yaml");
@@ -40,6 +41,13 @@ pub(crate) struct Topology {
     pub(crate) workers: usize,
     /// What kubeadm starts as the API server and as the storage.
     pub(crate) implementation: Implementation,
+}
+
+impl Topology {
+    /// The move from etcd restarts the controllers, which then wait for their own leases.
+    fn has_long_leases(self) -> bool {
+        self.implementation == Implementation::Pintle
+    }
 }
 
 pub(crate) struct Cluster {
@@ -100,7 +108,7 @@ impl Cluster {
 
         step("Importing the images");
         let version = self.gateway.run("kubeadm version --output short").await;
-        self.nodes[0].write("config.yaml", &kubeadm_config(&version, self.topology.control_planes)).await;
+        self.nodes[0].write("config.yaml", &kubeadm_config(&version, self.topology)).await;
         let images = self.nodes[0].run("kubeadm config images list --config config.yaml").await;
         join_all(self.nodes.iter().map(|node| import_images(node, &images))).await;
     }
@@ -172,6 +180,12 @@ impl Cluster {
             let wait = format!("kubectl --namespace kube-system rollout status {addon} --timeout 4m");
             self.gateway.run(&wait).await;
         }
+    }
+
+    /// The containers that may restart when the control plane changes.
+    pub(crate) fn restarting_containers(&self) -> Vec<&'static str> {
+        let controllers: &[&str] = if self.topology.has_long_leases() { &[] } else { &CONTROLLERS };
+        [&TIERS, controllers].concat()
     }
 
     pub(crate) fn control_planes(&self) -> &[Host] {
@@ -267,9 +281,10 @@ fn command_of_manual(start: &str) -> String {
 
 /// Configuration for `kubeadm init`: the settings that users get, added to those that the nodes need.
 ///
-/// The file for a version of Kubernetes, such as `v1.34.3`, and this number of storage members.
-fn kubeadm_config(version: &str, members: usize) -> String {
-    let of_users = documents(&manual::replace(OF_USERS, &client_urls(3), &client_urls(members)));
+/// The file for a version of Kubernetes, such as `v1.34.3`.
+fn kubeadm_config(version: &str, topology: Topology) -> String {
+    let of_users =
+        documents(&manual::replace(OF_USERS, &client_urls(3), &client_urls(topology.control_planes)));
 
     let mut merged = Vec::new();
     for mut document in documents(OF_NODES) {
@@ -281,6 +296,10 @@ fn kubeadm_config(version: &str, members: usize) -> String {
         }
         if kind == "ClusterConfiguration" {
             *document.entry_at(&["kubernetesVersion"]).unwrap() = version.into();
+            if !topology.has_long_leases() {
+                document.take_at(&["controllerManager"]);
+                document.take_at(&["scheduler"]);
+            }
         }
         merged.push(String::from_utf8(to_pretty_json(&document)).unwrap());
     }

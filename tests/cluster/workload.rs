@@ -1,6 +1,6 @@
 //! The Deployment of `manifests/web.yaml`, which must outlast whatever happens to the control plane.
 
-use crate::cluster::{Cluster, TIERS};
+use crate::cluster::Cluster;
 use crate::progress::step;
 use std::collections::BTreeSet;
 
@@ -58,13 +58,13 @@ impl<'a> Workload<'a> {
     }
 }
 
-/// Node, ID, namespace and name of all containers but API servers and storage members. They come from containerd,
+/// Node, ID, namespace and name of all containers but those that may restart. They come from containerd,
 /// because the status of a Pod may be stale.
 async fn running_containers(cluster: &Cluster) -> BTreeSet<String> {
     let mut containers = BTreeSet::new();
     for node in &cluster.nodes {
         for line in node.run("running-containers").await.lines() {
-            if !TIERS.iter().any(|tier| line.ends_with(tier)) {
+            if !cluster.restarting_containers().iter().any(|name| line.ends_with(name)) {
                 containers.insert(format!("{} {line}", node.name));
             }
         }

@@ -1,6 +1,6 @@
 //! The cluster of docs/install/first-cluster.md loses each machine in turn, and then gets a new one. CI runs this.
 
-use crate::cluster::{Cluster, container_id};
+use crate::cluster::{CONTROLLERS, Cluster, container_id};
 use crate::first_cluster::{self, CHORES, install, pod_runs};
 use crate::host::Host;
 use crate::progress::step;
@@ -89,7 +89,7 @@ async fn revoke_and_change_the_policy(cluster: &Cluster) {
 /// Waits until the machine could stand in for the next one.
 async fn wait_until_whole(cluster: &Cluster, node: &Host) {
     cluster.wait_for_apiservers().await;
-    for component in ["kube-controller-manager", "kube-scheduler"] {
+    for component in CONTROLLERS {
         node.until(&format!("{} | grep .", container_id(component))).await;
     }
 }
