@@ -24,6 +24,7 @@ async fn settings_with_which_no_server_would_start_reach_no_bundle() {
             ("apiserver.flags", "--event-ttl=soon", "--event-ttl"),
             ("apiserver.flags", "--event-ttl 1h", "line 1 must be one flag"),
             ("apiserver.flags", "--token-auth-file=/etc/hostname", "the machines would not get"),
+            ("apiserver.flags", "--client-crl-file=", "must not set --client-crl-file"),
             ("audit-policy.yaml", "rules: [", "cluster/audit-policy.yaml"),
             ("encryption.yaml", "kind: Secret", "cluster/encryption.yaml"),
             ("pki/crl.pem", "nothing", "cluster/pki/crl.pem"),
@@ -52,6 +53,10 @@ async fn all_kubeconfigs_of_a_person_are_revoked_by_their_name() {
 
     let revoked = command(&directory, "init --revoke alice").await.assert_success();
     assert_eq!(revoked.matches(r#"refuse "alice" in the groups ["developers"]"#).count(), 2, "{revoked}");
+
+    command(&directory, "init --renew").await.assert_success();
+    let revoked = command(&directory, "init --revoke kubernetes-admin --renew").await.assert_success();
+    assert_eq!(revoked.matches(r#"refuse "kubernetes-admin""#).count(), 2, "{revoked}");
 }
 
 #[tokio::test]

@@ -33,6 +33,16 @@ pub(super) struct Cluster {
     pub(super) backups: Backups,
     #[serde(default)]
     pub(super) issued: Issued,
+    #[serde(default)]
+    pub(super) generation: Generation,
+}
+
+/// Counts the changes of the shared settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Generation {
+    pub(super) number: u64,
+    /// Of the settings with this number.
+    pub(super) digest: String,
 }
 
 /// What runs the servers.

@@ -27,8 +27,8 @@ resources:
 }
 
 /// The file with a further key, which encrypts in place of each key that has done so.
-pub(super) fn rotated(text: &str, secret: &str) -> Result<String, &'static str> {
-    let name = (2..).map(|number| format!("key{number}")).find(|name| !text.contains(name));
+pub(super) fn rotated(text: &str, lowest_number: u64, secret: &str) -> Result<String, &'static str> {
+    let name = (lowest_number..).map(|number| format!("key{number}")).find(|name| !text.contains(name));
     let key = Value::from([("name", name.expect("the text is finite").into()), ("secret", secret.into())]);
     let provider = Value::from([("secretbox", Value::from([("keys", Value::from_iter([key]))]))]);
 

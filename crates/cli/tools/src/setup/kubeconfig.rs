@@ -2,9 +2,8 @@
 
 use super::changes::{Readers, lock, read, say};
 use super::init::{Age, Directory, Issuing, read_cluster, validity_seconds};
-use super::layout::{ADMIN_KUBECONFIG, CA, USERS};
+use super::layout::{ADMIN_KUBECONFIG, CA};
 use clap::Args;
-use pintle_command::access_settings::digest;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{CertificateAndKey, CertificateSpec, Renewal};
 use pintle_command::{clock, kubeconfig};
@@ -66,8 +65,7 @@ pub fn run(args: &KubeconfigArgs) -> Result<(), Failure> {
 
     // The record is first, so that each kubeconfig that exists can be revoked by its name.
     let expiry = Time::from_unix(now.unix_timestamp() + i64::from(args.validity));
-    let record = directory.path(&format!("{USERS}/{user}/{}.crt", digest(&[&certificate])));
-    directory.changes.set(record, &certificate, Readers::Everybody)?;
+    directory.record(user, &certificate)?;
 
     let heading = format!("# Written by `pintle kubeconfig {user}`.\n");
     let output = args.output.clone().unwrap_or_else(|| format!("{user}.conf").into());

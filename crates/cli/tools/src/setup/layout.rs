@@ -11,7 +11,7 @@ pub(super) const APISERVER_FLAGS: &str = "apiserver.flags";
 pub(super) const KUBEADM_CONFIG: &str = "kubeadm.yaml";
 
 pub(super) const ADMIN_KUBECONFIG: &str = "admin.conf";
-/// Has a directory for each user of `pintle kubeconfig`, with all their certificates.
+/// Has a directory for the administrator and each user of `pintle kubeconfig`, with all their certificates.
 pub(super) const USERS: &str = "users";
 
 pub(super) const KUBEADM_INIT: &str = "kubeadm-init.yaml";

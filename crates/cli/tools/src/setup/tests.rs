@@ -353,8 +353,13 @@ fn shared_settings_reach_present_and_later_machines() {
 
     site.write("cluster/apiserver.flags", "# None.");
     fs::remove_file(site.path("cluster/files/tokens.csv")).unwrap();
+    site.edit("cluster/audit-policy.yaml", "level: Request", "level: Metadata");
     site.update("");
     assert!(!site.path("etc/pintle/files/tokens.csv").exists());
+
+    // The settings are the first ones again, but the bundle in between must not take that for a server that is behind.
+    let newest = site.bundle("10.0.0.1").digests().unwrap();
+    assert!(newest.iter().any(|(flag, digest)| !later.issued.has_flag(flag, digest)));
 }
 
 #[test]
@@ -448,4 +453,17 @@ fn kubeadm_of_another_version_and_a_foreign_node_are_refused() {
 
     site.write("etc/kubernetes/manifests/kube-apiserver.yaml", "kind: Pod");
     assert_refused(site.install(&site.bundle("10.0.0.1")), "may belong to another cluster");
+}
+
+#[test]
+fn name_of_a_deleted_key_is_not_used_again() {
+    let site = Site::installed();
+    site.init("--rotate-key").unwrap();
+    site.write("cluster/encryption.yaml", &keys::first("c2VjcmV0"));
+    site.init("--rotate-key").unwrap();
+    assert!(!site.read("cluster/encryption.yaml").contains("key2"));
+
+    site.update("");
+    site.write("cluster/encryption.yaml", &site.read("etc/pintle/encryption.yaml"));
+    assert_refused(site.init(""), "in the middle of a rotation");
 }

@@ -94,12 +94,13 @@ pub(crate) async fn save_moment(
     url: &str,
     keys: Keys,
     time: Option<Timestamp>,
+    timeline: Option<u32>,
     path: &Path,
 ) -> Result<Moment, Failure> {
     let reader = Archive::open(url, keys).map_err(failed)?.reader().await.map_err(failed)?;
     let target = time.map_or(Target::Latest, Target::Time);
-    let moment = reader.locate(target, None).await.map_err(failed)?;
-    check_choice(&reader, &moment, target, None)?;
+    let moment = reader.locate(target, timeline).await.map_err(failed)?;
+    check_choice(&reader, &moment, target, timeline)?;
 
     write_backup(&reader, &moment, users(&reader, &moment).await?, path).await?;
     Ok(moment)

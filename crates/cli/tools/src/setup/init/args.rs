@@ -3,7 +3,7 @@
 use super::certificates_only::parse_name;
 use super::directory::Issuing;
 use super::random_text;
-use crate::setup::cluster::{Backups, Cluster, Installation, Membership, check_unique};
+use crate::setup::cluster::{Backups, Cluster, Generation, Installation, Membership, check_unique};
 use crate::setup::host::{Endpoint, Host, listed};
 use crate::setup::issued::Issued;
 use clap::{ArgAction, Args};
@@ -40,7 +40,7 @@ pub struct InitArgs {
     /// Make the HOSTs the machines without changing any member, as before a restore at other addresses
     #[arg(long, requires = "hosts", conflicts_with_all = ["add", "remove"])]
     pub(super) set_machines: bool,
-    /// Revoke all certificates of a user of `pintle kubeconfig`, or those in a kubeconfig or PEM file; may be repeated
+    /// Revoke all certificates of kubernetes-admin or a user of `pintle kubeconfig`, or those in a kubeconfig or PEM file; may be repeated
     #[arg(long, value_name = "USER|FILE")]
     pub(super) revoke: Vec<String>,
     /// Add a new key for Secrets, which the servers write with once all can read it
@@ -153,6 +153,7 @@ impl InitArgs {
             installation: if self.kubeadm { kubeadm } else { Installation::Systemd },
             backups: Backups::Local,
             issued: Issued::default(),
+            generation: Generation::default(),
         })
     }
 

@@ -2,7 +2,8 @@
 
 use super::subjects;
 use crate::setup::changes::{Changes, Readers, read};
-use crate::setup::layout::{Pair, TOKEN_KEY, TOKEN_PUBLIC_KEY};
+use crate::setup::layout::{Pair, TOKEN_KEY, TOKEN_PUBLIC_KEY, USERS};
+use pintle_command::access_settings::digest;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::{
     CertificateAndKey, CertificateSpec, Renewal, Signer, certificates, is_signed_by, new_key, public_key,
@@ -159,6 +160,12 @@ impl Directory {
         let current = self.renewed(pair.issuer(), spec, Some(existing))?;
         self.set(&pair.key(), current.key, Readers::Owner)?;
         self.set(&pair.certificate(), current.certificate, Readers::Everybody)
+    }
+
+    /// Keeps a certificate, so that `--revoke` finds it by the name of its user.
+    pub(in crate::setup) fn record(&mut self, user: &str, certificate: &str) -> Result<(), Failure> {
+        let path = self.path(&format!("{USERS}/{user}/{}.crt", digest(&[certificate])));
+        self.changes.set(path, certificate, Readers::Everybody)
     }
 
     /// What is on the disk now. A missing file counts as empty.

@@ -9,18 +9,21 @@ use crate::setup::flags::Flags;
 use crate::setup::host::Host;
 use crate::setup::layout::{
     ADMIN, ADMIN_KUBECONFIG, APISERVER_ENV, APISERVER_FLAGS, ARCHIVE_ENV, AUTHORITIES, CA, CTL_ENV,
-    KUBEADM_CONFIG, KUBEADM_INIT, KUBEADM_JOIN, STORAGE_ADMIN, STORAGE_CLIENT, STORAGE_ENV, TOKEN_KEY,
-    is_shared,
+    ENCRYPTION, KUBEADM_CONFIG, KUBEADM_INIT, KUBEADM_JOIN, REVOCATIONS, STORAGE_ADMIN, STORAGE_CLIENT,
+    STORAGE_ENV, TOKEN_KEY, is_shared,
 };
 use crate::setup::settings;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::kubeconfig;
-use pintle_command::pki::{CertificateAndKey, Revoked};
+use pintle_command::pki::{CertificateAndKey, Revoked, is_signed_by};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
 const BUNDLES: &str = "bundles";
+/// With another file, `--revoke` or `--rotate-key` would have no effect.
+const RESERVED_FLAGS: [(&str, &str); 2] =
+    [("client-crl-file", REVOCATIONS), ("encryption-provider-config", ENCRYPTION)];
 
 pub(in crate::setup) struct Plan {
     pub(super) former: Option<Cluster>,
@@ -34,11 +37,11 @@ pub(in crate::setup) struct Plan {
 impl Plan {
     pub(in crate::setup) fn make(args: &InitArgs, now: OffsetDateTime) -> Result<Plan, Failure> {
         let former = read_cluster(&args.directory)?;
-        let cluster = args.cluster(former.as_ref())?;
+        let mut cluster = args.cluster(former.as_ref())?;
         let age = if former.is_some() { Age::InUse } else { Age::New };
         let mut directory =
             Directory::open(&args.directory, age, args.issuing(now, cluster.validity_seconds))?;
-        let revoked = shared::add(&mut directory, &cluster, args, now)?;
+        let revoked = shared::add(&mut directory, &mut cluster, args, now)?;
         let mut plan = Plan { former, cluster, directory, bundles: Vec::new(), revoked };
 
         let mut former_bundles = Vec::new();
@@ -58,6 +61,7 @@ impl Plan {
         for (pair, spec) in subjects::of_clients() {
             plan.directory.add_certificate(pair, &spec)?;
         }
+        plan.record_administrator()?;
         plan.add_settings_of_administrator()?;
         plan.add_bundles(former_bundles, now)?;
         Ok(plan)
@@ -108,6 +112,19 @@ impl Plan {
         let Plan { cluster, directory, .. } = self;
         let chosen = Flags::of_lines(&directory.files[APISERVER_FLAGS])
             .map_err(|problem| self.invalid(APISERVER_FLAGS, &problem))?;
+        if let Some((flag, file)) =
+            RESERVED_FLAGS.iter().find(|(flag, _)| chosen.names().any(|name| name.starts_with(flag)))
+        {
+            let path = directory.path(APISERVER_FLAGS);
+            let problem = format!(
+                "{} must not set --{flag}, because the commands of Pintle maintain that file",
+                path.display()
+            );
+            return Err(Failure::with_help(
+                problem,
+                &format!("remove the flag, and copy your file to {}", directory.path(file).display()),
+            ));
+        }
 
         let mut files = BTreeMap::from([
             (STORAGE_ENV.to_owned(), settings::storage(cluster, host)),
@@ -154,6 +171,19 @@ impl Plan {
                 bundle.written = now.unix_timestamp().max(bundle.written.saturating_add(1));
             }
             self.directory.changes.set(path, &bundle.encode(), Readers::Owner)?;
+        }
+        Ok(())
+    }
+
+    /// A copy of an earlier kubeconfig stays valid after a renewal.
+    fn record_administrator(&mut self) -> Result<(), Failure> {
+        let directory = &mut self.directory;
+        for certificate in
+            [directory.read_pair(ADMIN)?.certificate, directory.files[&ADMIN.certificate()].clone()]
+        {
+            if is_signed_by(&certificate, &directory.files[&CA.certificate()]) {
+                directory.record(subjects::ADMIN_USER, &certificate)?;
+            }
         }
         Ok(())
     }

@@ -4,14 +4,15 @@ use super::directory::{Age, Directory};
 use super::{InitArgs, random_text};
 use crate::ctl::read_certificates;
 use crate::setup::changes::{Readers, read};
-use crate::setup::cluster::{Backups, Cluster, Installation};
+use crate::setup::cluster::{Backups, Cluster, Generation, Installation};
 use crate::setup::keys;
 use crate::setup::layout::{
     APISERVER_FLAGS, ARCHIVE_CREDENTIALS, ARCHIVE_KEY, AUDIT_POLICY, CA, ENCRYPTION, FILES, KUBEADM_CONFIG,
-    REVOCATIONS, USERS, is_plain_name,
+    REVOCATIONS, USERS, is_plain_name, is_shared,
 };
 use crate::setup::settings::packaged;
 use pintle_archive::Keys;
+use pintle_command::access_settings::digest;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{self, CertificateSource, Revoked};
 use std::io::ErrorKind;
@@ -47,7 +48,7 @@ networking:
 /// Reads the files, and generates those that the directory never had. Returns the certificates that `--revoke` names.
 pub(super) fn add(
     directory: &mut Directory,
-    cluster: &Cluster,
+    cluster: &mut Cluster,
     args: &InitArgs,
     now: OffsetDateTime,
 ) -> Result<Vec<Revoked>, Failure> {
@@ -68,9 +69,24 @@ pub(super) fn add(
         directory.generated_once(name, age(cluster, name), readers, || Ok(template.to_owned()))?;
     }
 
-    add_encryption(directory, args)?;
+    add_encryption(directory, cluster, args)?;
     add_own_files(directory)?;
-    add_revocations(directory, cluster, args, now)
+    let revoked = add_revocations(directory, cluster, args, now)?;
+    add_generation(directory, &mut cluster.generation);
+    Ok(revoked)
+}
+
+/// Appends the generation to the machines' copy of the revocation list, which servers reload and publish a digest of. So the
+/// digests never repeat. Otherwise a bundle with a setting that was taken back would look like the rollout of that setting.
+fn add_generation(directory: &mut Directory, generation: &mut Generation) {
+    let settings = directory.files.iter().filter(|(name, _)| is_shared(name) || *name == APISERVER_FLAGS);
+    let digest = digest(&Vec::from_iter(settings.flat_map(|(name, text)| [name, text])));
+    if digest != generation.digest {
+        *generation = Generation { number: generation.number + 1, digest };
+    }
+
+    let list = directory.files.get_mut(REVOCATIONS).expect("`add_revocations` has read it");
+    *list += &format!("\nGeneration of the settings: {}\n", generation.number);
 }
 
 /// A lost list of revocations or of flags must not come back empty.
@@ -78,16 +94,24 @@ fn age(cluster: &Cluster, name: &str) -> Age {
     if cluster.issued.has_any(name) { Age::InUse } else { Age::New }
 }
 
-fn add_encryption(directory: &mut Directory, args: &InitArgs) -> Result<(), Failure> {
+fn add_encryption(directory: &mut Directory, cluster: &Cluster, args: &InitArgs) -> Result<(), Failure> {
     let text = directory.permanent(ENCRYPTION, Readers::Owner, || Ok(keys::first(&random_text()?)))?;
+    if keys::is_staged(&text) {
+        return Err(directory.unusable(
+            ENCRYPTION,
+            "is the file of a machine in the middle of a rotation, and would undo that",
+        ));
+    }
     if !args.rotate_key {
         return Ok(());
     }
 
-    let rotated = keys::rotated(&text, &random_text()?).map_err(|problem| {
-        let path = directory.path(ENCRYPTION);
-        Failure::with_help(format!("{} {problem}", path.display()), "see docs/guides/encryption.md")
-    })?;
+    // A backup may need a key that is no longer in the file, so no name is used again.
+    let rotated =
+        keys::rotated(&text, cluster.generation.number + 1, &random_text()?).map_err(|problem| {
+            let path = directory.path(ENCRYPTION);
+            Failure::with_help(format!("{} {problem}", path.display()), "see docs/guides/encryption.md")
+        })?;
     directory.set(ENCRYPTION, rotated, Readers::Owner)
 }
 

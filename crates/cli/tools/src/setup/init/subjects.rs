@@ -8,6 +8,8 @@ use crate::setup::layout::{
 use pintle_command::pki::CertificateSpec;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+pub(super) const ADMIN_USER: &str = "kubernetes-admin";
+
 /// The CAs, with their common names.
 pub(super) const AUTHORITIES: [(Pair, &str); 3] =
     [(CA, "kubernetes"), (STORAGE_CA, "etcd-ca"), (PROXY_CA, "front-proxy-ca")];
@@ -15,7 +17,7 @@ pub(super) const AUTHORITIES: [(Pair, &str); 3] =
 /// The certificates that are in no bundle.
 pub(super) fn of_clients() -> [(Pair, CertificateSpec); 5] {
     [
-        (ADMIN, CertificateSpec::client("kubernetes-admin", "system:masters")),
+        (ADMIN, CertificateSpec::client(ADMIN_USER, "system:masters")),
         (CONTROLLER_MANAGER, CertificateSpec::client("system:kube-controller-manager", None)),
         (SCHEDULER, CertificateSpec::client("system:kube-scheduler", None)),
         (MONITORING, CertificateSpec::client("prometheus", "system:monitoring")),

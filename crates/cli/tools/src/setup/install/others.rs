@@ -132,7 +132,8 @@ pub(super) async fn check_encryption(plan: &Plan<'_>) -> Result<(), Failure> {
     }
     Err(Failure::with_help(
         format!("the API servers on {} use another {ENCRYPTION} than this one would", listed(different)),
-        "use the newest bundle. Otherwise copy their file to the directory of `pintle init`, run that again, and install the new bundle",
+        "use the newest bundle. If a rotation waits for this machine, remove it with `pintle init --remove`, install the other \
+         bundles at the same time, and then add it again",
     ))
 }
 

@@ -63,7 +63,8 @@ async fn wait_until_loaded(
                     "the API servers on {} have not loaded the new {ENCRYPTION} after {time_limit:?}",
                     listed(behind)
                 ),
-                "all servers can still read all Secrets. Install the newest bundles there, or read their logs, and repeat this command",
+                "all servers can still read all Secrets. Install the newest bundles there, or read their logs, and repeat this command. \
+                 A machine that is lost must first go, with `pintle init --remove`",
             ));
         }
         spinner.set_message(format!("waiting for {}", listed(behind.iter().copied())));

@@ -17,19 +17,21 @@ const STAGED: &str = "restoring";
 const REPLACED: &str = "replaced-";
 const HELP: &str = "check the disk and its free space, and repeat this command";
 
-/// All members of one restore have this `--initial-cluster-token`, from which their IDs follow.
-fn token(id: u64) -> String {
-    format!("restore-{id}")
+/// The `--initial-cluster-token` of all members of one restore. Their IDs follow from it, so members with different snapshots
+/// reject each other.
+pub(super) fn token(id: u64, snapshot: &Path) -> Result<String, Failure> {
+    let status = backup::status(snapshot, &mut show_stages()).map_err(failed)?;
+    Ok(format!("restore-{id}-{}-{:08x}", status.revision, status.hash))
 }
 
 /// Whether an earlier run has got this far. A second swap would take back what the member has acknowledged since.
-pub(super) fn is_restored(data: &Path, id: u64) -> Result<bool, Failure> {
+pub(super) fn is_restored(data: &Path, token: &str) -> Result<bool, Failure> {
     let identity = read(&data.join(MEMBER_FILE))?.unwrap_or_default();
-    Ok(identity.contains(&format!("{:?}", token(id))) && !data.join(STAGED).exists())
+    Ok(identity.contains(&format!("{token:?}")) && !data.join(STAGED).exists())
 }
 
 /// Writes the new data, while the member may still run.
-pub(super) fn stage(snapshot: &Path, data: &Path, record: &Bundle, id: u64) -> Result<(), Failure> {
+pub(super) fn stage(snapshot: &Path, data: &Path, record: &Bundle, token: &str) -> Result<(), Failure> {
     let staged = data.join(STAGED);
     empty_directory(data, &staged).map_err(|error| Failure::file(&staged, &error, HELP))?;
 
@@ -38,12 +40,11 @@ pub(super) fn stage(snapshot: &Path, data: &Path, record: &Bundle, id: u64) -> R
         directory: staged,
         name: record.host.label(),
         members: record.machines.iter().map(|host| (host.label(), vec![host.url(PEER_PORT)])).collect(),
-        token: Some(token(id)),
+        token: Some(token.to_owned()),
         bump: Bump::ToClock,
         undone_revisions: 0,
         discard_auth: false,
-        // Members with different snapshots must reject each other.
-        id_from_content: true,
+        id_from_content: false,
     };
     backup::restore(&options, &mut show_stages()).map(drop).map_err(failed)
 }

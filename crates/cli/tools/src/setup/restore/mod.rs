@@ -11,7 +11,7 @@ mod checks;
 mod data;
 mod servers;
 
-use super::changes::{create_directory, lock, say};
+use super::changes::{Changes, Readers, create_directory, lock, read, say};
 use super::host::listed;
 use super::install::{Places, check_root, installed};
 use super::layout::ARCHIVE_KEY;
@@ -38,6 +38,8 @@ waits for them. All later writes are lost, but the old data stays on the disk.";
 
 /// Where a moment of history is saved for the other machines.
 const SAVED: &str = "/var/lib/pintle/restore";
+/// Has the command that continues a restore, until this machine serves again.
+const UNFINISHED: &str = "/var/lib/pintle/unfinished-restore";
 
 /// Arguments of `pintle restore`.
 #[derive(Debug, Args)]
@@ -51,6 +53,9 @@ pub struct RestoreArgs {
     /// Directory or s3:// URL of the backups, in place of this member's history; without --to-time, their last moment
     #[arg(long, value_name = "URL")]
     from: Option<String>,
+    /// Timeline of the backups, as `pintle ctl archive status` shows it; each restore begins a new one
+    #[arg(long, value_name = "NUMBER", requires = "from")]
+    timeline: Option<u32>,
     /// The restore that another machine has begun, or that was interrupted, as that run has printed it
     #[arg(long, value_name = "NUMBER", requires = "snapshot", conflicts_with_all = ["to_time", "from"])]
     id: Option<u64>,
@@ -80,6 +85,12 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     };
     let places = Places { root, installation: &record.installation };
     let servers = Servers::of(&record, places)?;
+    if args.id.is_none()
+        && let Some(command) = read(Path::new(UNFINISHED))?
+    {
+        let help = format!("continue it with `{command}`. To begin another one, delete {UNFINISHED}");
+        return Err(Failure::with_help("a restore on this machine is unfinished", &help));
+    }
     let id = args.id.unwrap_or_else(|| clock::now().unix_timestamp().unsigned_abs());
 
     let (mut snapshot, _scratch) = match &args.snapshot {
@@ -93,6 +104,13 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     };
     let revision = checks::check(&snapshot, &record, places).await?;
     say(format!("The snapshot has revision {revision} of this cluster, and this machine has all its keys."))?;
+    let token = data::token(id, &snapshot)?;
+    let is_restored = data::is_restored(&servers.data, &token)?;
+    if args.dry_run && is_restored {
+        return say(
+            "would keep the data, which is that of this restore already, and wait for the other machines",
+        );
+    }
     if args.dry_run {
         return say(format!(
             "would stop the member, move its data aside in {}, and start it with the snapshot",
@@ -107,12 +125,16 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         moved.map_err(|error| Failure::file(&kept, &error, "check the disk"))?;
         snapshot = kept;
     }
-    let path = snapshot.display().to_string();
+    let path = std::path::absolute(&snapshot).map_err(failed)?.display().to_string();
     let command = format!("pintle restore {} --id {id}", shlex::try_quote(&path).map_err(failed)?);
     say(format!("If this run is interrupted, continue it with:\n  {command}"))?;
 
-    if !data::is_restored(&servers.data, id)? {
-        data::stage(&snapshot, &servers.data, &record, id)?;
+    if !is_restored {
+        data::stage(&snapshot, &servers.data, &record, &token)?;
+        let mut note = Changes::default();
+        note.set(UNFINISHED.into(), &command, Readers::Owner)?;
+        note.apply(0o755, None)?;
+
         servers.stop_member(args.timeout).await?;
         let old = data::swap(&servers.data, id)?;
         say(format!(
@@ -123,10 +145,17 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     servers.start_member()?;
 
     if args.id.is_none() && record.machines.len() > 1 {
-        say(format!("Now copy {path} to {}, and run that command there too.", listed(record.others())))?;
+        say(format!(
+            "Now copy {path} to {}, and run there:\n  pintle restore FILE --id {id}",
+            listed(record.others())
+        ))?;
     }
     servers.wait_for_majority(args.timeout, &command).await?;
-    servers.start_clients(id)
+    servers.start_clients(id)?;
+
+    let mut note = Changes::default();
+    note.remove(UNFINISHED.into());
+    note.apply(0o755, None)
 }
 
 /// Writes the chosen moment into `directory` as a snapshot. Each machine has its own history, so all must use this file.
@@ -137,13 +166,21 @@ async fn save_history(
     directory: &Path,
 ) -> Result<PathBuf, Failure> {
     let history = data.join("history").display().to_string();
+    if args.from.is_none() && !Path::new(&history).exists() {
+        return Err(Failure::with_help(
+            "the member of this machine has no history",
+            "name the backups with --from, or use another machine",
+        ));
+    }
     let url = args.from.as_ref().unwrap_or(&history);
     // The history of a member has its key in itself, also after a restore has moved it aside.
     let own_key = Path::new(url).join("key");
     let key_file = if args.from.is_none() || own_key.is_file() { own_key } else { places.of(ARCHIVE_KEY) };
 
     let path = directory.join("snapshot.db");
-    let saved = async { save_moment(url, Keys::read(&key_file).map_err(failed)?, args.to_time, &path).await };
+    let saved = async {
+        save_moment(url, Keys::read(&key_file).map_err(failed)?, args.to_time, args.timeline, &path).await
+    };
     let moment = saved.await.map_err(|failure| match args.from {
         Some(_) => failure,
         None => failed(format!("{failure}\nnote: this is the history of the member; --from names the backups, which reach further")),
