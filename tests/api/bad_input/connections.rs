@@ -163,9 +163,8 @@ async fn unread_request_body_does_not_truncate_the_response() {
 
         let text = String::from_utf8_lossy(&response);
         let (head, body) = text.split_once("\r\n\r\n").expect("a head");
-        let length = format!("content-length: {}\r\n", body.len());
-        assert!(head.starts_with("HTTP/1.1 200 "), "{head}");
-        assert!(head.contains(&length), "{} bytes of {head}", body.len());
+        assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("transfer-encoding: chunked"), "{head}");
+        assert!(body.ends_with("\r\n0\r\n\r\n"), "{} bytes without the last chunk", body.len());
     }
     victim.assert_healthy().await;
 }
