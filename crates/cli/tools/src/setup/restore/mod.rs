@@ -119,11 +119,7 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     }
 
     if args.snapshot.is_none() {
-        let kept = Path::new(SAVED).join(format!("revision-{revision}.db"));
-        let moved = fs::set_permissions(&snapshot, Permissions::from_mode(0o600))
-            .and_then(|()| fs::rename(&snapshot, &kept));
-        moved.map_err(|error| Failure::file(&kept, &error, "check the disk"))?;
-        snapshot = kept;
+        snapshot = keep(&snapshot, revision)?;
     }
     let path = std::path::absolute(&snapshot).map_err(failed)?.display().to_string();
     let command = format!("pintle restore {} --id {id}", shlex::try_quote(&path).map_err(failed)?);
@@ -131,15 +127,11 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
 
     if !is_restored {
         data::stage(&snapshot, &servers.data, &record, &token)?;
-        let mut note = Changes::default();
-        note.set(UNFINISHED.into(), &command, Readers::Owner)?;
-        note.apply(0o755, None)?;
-
+        note_unfinished(Some(&command))?;
         servers.stop_member(args.timeout).await?;
-        let old = data::swap(&servers.data, id)?;
+        let old = data::swap(&servers.data, id)?.display().to_string();
         say(format!(
-            "The old data is in {}. It has all Secrets, so delete it when you no longer need it.",
-            old.display()
+            "The old data is in {old}. It has all Secrets, so delete it when you no longer need it."
         ))?;
     }
     servers.start_member()?;
@@ -152,10 +144,26 @@ async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     }
     servers.wait_for_majority(args.timeout, &command).await?;
     servers.start_clients(id)?;
+    note_unfinished(None)
+}
 
+/// `command` continues the restore, or is `None` when that has finished.
+fn note_unfinished(command: Option<&str>) -> Result<(), Failure> {
     let mut note = Changes::default();
-    note.remove(UNFINISHED.into());
+    match command {
+        Some(command) => note.set(UNFINISHED.into(), command, Readers::Owner)?,
+        None => note.remove(UNFINISHED.into()),
+    }
     note.apply(0o755, None)
+}
+
+/// Moves the snapshot of a moment out of its temporary directory, for the other machines.
+fn keep(snapshot: &Path, revision: u64) -> Result<PathBuf, Failure> {
+    let kept = Path::new(SAVED).join(format!("revision-{revision}.db"));
+    let moved = fs::set_permissions(snapshot, Permissions::from_mode(0o600))
+        .and_then(|()| fs::rename(snapshot, &kept));
+    moved.map_err(|error| Failure::file(&kept, &error, "check the disk"))?;
+    Ok(kept)
 }
 
 /// Writes the chosen moment into `directory` as a snapshot. Each machine has its own history, so all must use this file.

@@ -1,26 +1,25 @@
 //! Compares a bundle with the files of this machine, and finds what has to be written. It changes nothing.
 
-use super::machine::{APISERVER, ARCHIVER, CONSENT, DATA, Facts, STORAGE};
-use super::patches::{self, SETTINGS_ANNOTATION};
+mod services;
+mod static_pods;
+
+use super::machine::{ARCHIVER, Facts};
 use super::places::Places;
-use super::static_pod::{APISERVER_POD, StaticPod};
+use super::static_pod::APISERVER_POD;
 use crate::setup::bundle::Bundle;
 use crate::setup::changes::{Changes, Readers, read};
 use crate::setup::cluster::Installation;
 use crate::setup::flags::Flags;
 use crate::setup::keys;
 use crate::setup::layout::{
-    APISERVER_ENV, APISERVER_FLAGS, ARCHIVE_CREDENTIALS, ARCHIVE_ENV, AUDIT_POLICY, AUTHORITIES, CA, CTL_ENV,
-    ENCRYPTION, JOIN_KUBECONFIG, KUBEADM_INIT, KUBEADM_JOIN, KUBELET_CLIENT, OF_MACHINE, PATCHES, Pair,
-    STORAGE_CA, STORAGE_CLIENT, STORAGE_ENV, TOKEN_KEY, is_own_file, is_shared,
+    APISERVER_ENV, APISERVER_FLAGS, ARCHIVE_CREDENTIALS, ARCHIVE_ENV, AUDIT_POLICY, AUTHORITIES, CTL_ENV,
+    ENCRYPTION, KUBEADM_INIT, OF_MACHINE, Pair, STORAGE_ENV, TOKEN_KEY, is_own_file, is_shared,
 };
 use crate::setup::settings::{PACKAGED_APISERVER, PACKAGED_ARCHIVE, PACKAGED_STORAGE, packaged};
 use pintle_command::access_settings::digest;
 use pintle_command::failure::{Failure, failed};
-use pintle_command::kubeconfig;
 use pintle_command::pki::{certificates, is_signed_by};
 use pintle_meta::time::Time;
-use pintle_schema::yaml;
 use std::path::Path;
 
 /// The bundle that was installed last. It tells an operator's edits from what this command has written.
@@ -264,38 +263,6 @@ impl<'a> Plan<'a> {
         }
     }
 
-    fn add_services(&mut self) -> Result<(), Failure> {
-        for pair in OF_MACHINE {
-            self.add_certificate(pair)?;
-        }
-        self.add_settings(STORAGE_ENV)?;
-
-        let path = self.places.of(APISERVER_ENV);
-        let text = match read(&path)? {
-            Some(present) if present != self.former(APISERVER_ENV) => {
-                let flags = Flags::of_environment_file(&present);
-                let merged = self.merged(flags.clone(), &path)?;
-                if merged == flags { present } else { merged.in_environment_file(&present) }
-            }
-            _ => self.bundle.files[APISERVER_ENV].clone(),
-        };
-        self.changes.set(path, &text, Readers::Everybody)?;
-
-        self.add_unit(STORAGE, packaged!("pintle-storage.service"))?;
-        self.add_unit(APISERVER, packaged!("pintle-apiserver.service"))?;
-        if self.installed.is_some() {
-            return Ok(());
-        }
-
-        // Afterwards, the absence of a limit is an operator's choice.
-        for (unit, percent) in [(STORAGE, MEMBER_MEMORY_PERCENT), (APISERVER, APISERVER_MEMORY_PERCENT)] {
-            let path = self.places.absolute(&format!("etc/systemd/system/{unit}.service.d/10-memory.conf"));
-            self.changes.create(path, &format!("[Service]\nMemoryMax={percent}%\n"), Readers::Everybody)?;
-        }
-        // On a new machine, an empty data directory is really empty. Later it may be a volume that is not mounted.
-        self.changes.set(self.places.absolute(DATA).join(CONSENT), "", Readers::ServiceUser)
-    }
-
     fn add_unit(&mut self, unit: &str, text: &str) -> Result<(), Failure> {
         let name = format!("{unit}.service");
         let path = |parent: &str| self.places.root.join(parent).join("systemd/system").join(&name);
@@ -310,63 +277,6 @@ impl<'a> Plan<'a> {
         }
         self.next.files.insert(name, text.to_owned());
         Ok(())
-    }
-
-    fn add_static_pods(&mut self, image: &str, facts: &Facts) -> Result<(), Failure> {
-        let Plan { bundle, places, .. } = *self;
-        for pair in AUTHORITIES {
-            self.add_permanent_key(&pair.key())?;
-        }
-        // For the archiver and `pintle ctl`.
-        self.add_certificate(STORAGE_CLIENT)?;
-        let authority = STORAGE_CA.certificate();
-        self.changes.set(
-            Places::own(places.root, &authority),
-            &bundle.files[&authority],
-            Readers::Everybody,
-        )?;
-
-        for (name, text) in patches::of(bundle, image, facts.memory_bytes)? {
-            self.changes.set(places.absolute(PATCHES).join(name), &text, Readers::Owner)?;
-        }
-
-        let path = places.manifest(APISERVER_POD);
-        let Some(mut pod) = StaticPod::read(&path)? else { return self.add_kubeadm_configurations(facts) };
-        let before = pod.text();
-        let flags = self.merged(pod.flags(), &path)?;
-        pod.set_flags(&flags);
-        pod.annotate(SETTINGS_ANNOTATION, &bundle.digest_of_files_read_once());
-        if pod.text() != before {
-            self.changes.set(path, &pod.text(), Readers::Owner)?;
-        }
-        self.changes.remove(places.of(JOIN_KUBECONFIG));
-        Ok(())
-    }
-
-    /// For a machine on which kubeadm has not run yet.
-    fn add_kubeadm_configurations(&mut self, facts: &Facts) -> Result<(), Failure> {
-        let Plan { bundle, places, .. } = *self;
-        let release = (facts.kubeadm_release)()?;
-        if !release.starts_with(&format!("v{}.", bundle.kubernetes_version)) {
-            return Err(Failure::with_help(
-                format!(
-                    "the bundle is for Kubernetes {}, but kubeadm is {release}",
-                    bundle.kubernetes_version
-                ),
-                "install that version of kubeadm. For a new cluster, you can also begin a new directory with --kubernetes-version",
-            ));
-        }
-        let init = format!("kubernetesVersion: {release}\n{}", bundle.files[KUBEADM_INIT]);
-        self.changes.set(places.of(KUBEADM_INIT), &init, Readers::Owner)?;
-        self.changes.set(places.of(KUBEADM_JOIN), &bundle.files[KUBEADM_JOIN], Readers::Owner)?;
-
-        let configuration = yaml::first_document(init.as_bytes()).map_err(failed)?.parsed.value;
-        let servers = [("pintle".to_owned(), configuration.text_at(&["controlPlaneEndpoint"]))];
-        let [authority, certificate, key] =
-            [CA.certificate(), KUBELET_CLIENT.certificate(), KUBELET_CLIENT.key()]
-                .map(|name| bundle.files[&name].as_bytes());
-        let text = kubeconfig::text(&servers, authority, "join", certificate, key);
-        self.changes.set(places.of(JOIN_KUBECONFIG), &text, Readers::Owner)
     }
 }
 
