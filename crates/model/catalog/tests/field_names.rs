@@ -19,6 +19,9 @@ const OTHER_FORMATS: &[&str] = &[
     "model/schema/src/openapi/",
     // Kubeconfig files and the output of credential plugins.
     "net/transport/src/kubeconfig/",
+    // The configuration of kubeadm.
+    "cli/tools/src/setup/init/kubeadm.rs",
+    "cli/tools/src/setup/install/plan/static_pods.rs",
     // Aggregated discovery, and reports of `pintle trace`.
     "cli/tools/src/discovery.rs",
     "cli/tools/src/trace/",

@@ -72,10 +72,10 @@ fn every_metric_is_served_or_listed() {
 
     let is_published = |name: &str| published.iter().any(|row| row.name == name);
     let unpublished = descriptors().map(|descriptor| descriptor.name).filter(|name| !is_published(name));
-    // Members have certificates and revocation lists too, so `pintle-tls` defines their metrics.
-    let own = pintle_only()
-        .into_iter()
-        .filter(|name| !name.starts_with("pintle_crl_") && !name.starts_with("pintle_certificate_"));
+    // Members have certificates and revocation lists too, so `pintle-tls` defines their metrics. Only the program knows the flags.
+    let elsewhere = ["pintle_crl_", "pintle_certificate_", "pintle_access_setting_"];
+    let own =
+        pintle_only().into_iter().filter(|name| !elsewhere.iter().any(|prefix| name.starts_with(prefix)));
     let expected: BTreeSet<_> = own.chain(MISSING_IN_TABLE).collect();
     assert_eq!(unpublished.collect::<BTreeSet<_>>(), expected);
 
