@@ -55,7 +55,9 @@ async fn all_kubeconfigs_of_a_person_are_revoked_by_their_name() {
     assert_eq!(revoked.matches(r#"refuse "alice" in the groups ["developers"]"#).count(), 2, "{revoked}");
 
     command(&directory, "init --renew").await.assert_success();
-    let revoked = command(&directory, "init --revoke kubernetes-admin --renew").await.assert_success();
+    let revoked = command(&directory, &format!("init {}", directory.flag("--revoke", "cluster/admin.conf")))
+        .await
+        .assert_success();
     assert_eq!(revoked.matches(r#"refuse "kubernetes-admin""#).count(), 2, "{revoked}");
 }
 

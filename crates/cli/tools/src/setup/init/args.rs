@@ -40,7 +40,7 @@ pub struct InitArgs {
     /// Make the HOSTs the machines without changing any member, as before a restore at other addresses
     #[arg(long, requires = "hosts", conflicts_with_all = ["add", "remove"])]
     pub(super) set_machines: bool,
-    /// Revoke all certificates of kubernetes-admin or a user of `pintle kubeconfig`, or those in a kubeconfig or PEM file; may be repeated
+    /// Revoke all certificates that this directory has issued to a user, who can be named by a kubeconfig or PEM file; may be repeated
     #[arg(long, value_name = "USER|FILE")]
     pub(super) revoke: Vec<String>,
     /// Add a new key for Secrets, which the servers write with once all can read it

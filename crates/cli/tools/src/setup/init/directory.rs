@@ -67,6 +67,10 @@ impl Directory {
         Ok(directory)
     }
 
+    pub(super) fn renew_all(&mut self) {
+        self.issuing.renewal = Renewal::All;
+    }
+
     pub(in crate::setup) fn path(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }

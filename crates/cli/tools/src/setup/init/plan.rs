@@ -42,6 +42,14 @@ impl Plan {
         let mut directory =
             Directory::open(&args.directory, age, args.issuing(now, cluster.validity_seconds))?;
         let revoked = shared::add(&mut directory, &mut cluster, args, now)?;
+        // Otherwise the directory would be left with a kubeconfig that no server accepts.
+        if revoked
+            .iter()
+            .flat_map(|revoked| &revoked.subject)
+            .any(|subject| subject.common_name == subjects::ADMIN_USER)
+        {
+            directory.renew_all();
+        }
         let mut plan = Plan { former, cluster, directory, bundles: Vec::new(), revoked };
 
         let mut former_bundles = Vec::new();

@@ -160,22 +160,35 @@ fn add_revocations(
     Ok(revoked)
 }
 
-/// All certificates that `pintle kubeconfig` has issued to a user, or else those in the file of that name.
+/// All certificates that the directory has issued to a user. A file stands for its own certificates, and for their users.
 fn certificates_of(directory: &Directory, name: &str) -> Result<Vec<CertificateSource>, Failure> {
-    let mut paths =
-        if name.contains('/') { Vec::new() } else { files_in(&directory.path(USERS).join(name))? };
-    if paths.is_empty() {
-        if !Path::new(name).is_file() {
-            return Err(Failure::with_help(
-                format!("{name:?} is neither a user in {} nor a file", directory.path(USERS).display()),
-                "name a user of `pintle kubeconfig`, a kubeconfig or a certificate",
-            ));
-        }
-        paths.push(name.into());
+    let users = files_in(&directory.path(USERS))?;
+    if let Some(user) = users.iter().find(|user| user.file_name() == Some(name.as_ref())) {
+        return recorded_certificates(user);
+    }
+    if !Path::new(name).is_file() {
+        return Err(Failure::with_help(
+            format!("{name:?} is neither a user in {} nor a file", directory.path(USERS).display()),
+            "name a user of `pintle kubeconfig`, a kubeconfig or a certificate",
+        ));
     }
 
+    let mut certificates = read_certificates(Path::new(name))?;
+    for user in users {
+        let recorded = recorded_certificates(&user)?;
+        let is_named =
+            |source: &CertificateSource| certificates.iter().any(|named| named.content == source.content);
+        if recorded.iter().any(is_named) {
+            let others = Vec::from_iter(recorded.into_iter().filter(|source| !is_named(source)));
+            certificates.extend(others);
+        }
+    }
+    Ok(certificates)
+}
+
+fn recorded_certificates(user: &Path) -> Result<Vec<CertificateSource>, Failure> {
     let mut certificates = Vec::new();
-    for path in paths {
+    for path in files_in(user)? {
         certificates.extend(read_certificates(&path)?);
     }
     Ok(certificates)
