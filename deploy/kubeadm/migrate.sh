@@ -455,6 +455,8 @@ step_storage() {
         restore_into pintle "$moving" snapshot.db "$data/restoring"
         swap_data "$data"
         switch_to etcd pintle
+        # If the kubelet gets a Pod before it has cleaned up the former one of that name, it puts it off for 10 to 15 seconds.
+        sleep 2
     fi
     [ ! -e "$moving" ] || rm -f "$state/restoring"
     step_start_storage
