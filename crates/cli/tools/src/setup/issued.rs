@@ -4,7 +4,7 @@
 //! setting was edited on the machine, or comes from a later bundle.
 
 use super::bundle::Bundle;
-use super::layout::is_shared;
+use super::layout::{REVOCATIONS, is_shared};
 use pintle_command::access_settings::digest;
 use pintle_command::failure::Failure;
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,11 @@ impl Issued {
 
     pub(super) fn add_file(&mut self, name: &str, text: &str) {
         self.0.entry(name.to_owned()).or_default().insert(digest(&[text]));
+    }
+
+    pub(super) fn add_revocations(&mut self, list: &str) {
+        self.add_file(REVOCATIONS, list);
+        self.add_file("--client-crl-file", list);
     }
 
     pub(super) fn is_empty(&self) -> bool {

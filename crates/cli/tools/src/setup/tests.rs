@@ -467,3 +467,17 @@ fn name_of_a_deleted_key_is_not_used_again() {
     site.write("cluster/encryption.yaml", &site.read("etc/pintle/encryption.yaml"));
     assert_refused(site.init(""), "in the middle of a rotation");
 }
+
+#[test]
+fn edited_list_is_accepted_once_it_is_copied_in_either_direction() {
+    const OF_MACHINE: &str = "etc/pintle/pki/crl.pem";
+    const OF_DIRECTORY: &str = "cluster/pki/crl.pem";
+    for (from, to) in [(OF_MACHINE, OF_DIRECTORY), (OF_DIRECTORY, OF_MACHINE)] {
+        let site = Site::installed();
+        site.edit(OF_MACHINE, "Generation", "Edited");
+        assert_refused(site.install(&site.bundle("10.0.0.1")), "crl.pem differs");
+
+        site.write(to, &site.read(from));
+        assert_eq!(site.update(""), "");
+    }
+}

@@ -72,6 +72,8 @@ pub(super) fn add(
     add_encryption(directory, cluster, args)?;
     add_own_files(directory)?;
     let revoked = add_revocations(directory, cluster, args, now)?;
+    // A machine may have the list just as it is, if an operator has copied it from or to there.
+    cluster.issued.add_revocations(&directory.files[REVOCATIONS]);
     add_generation(directory, &mut cluster.generation);
     Ok(revoked)
 }

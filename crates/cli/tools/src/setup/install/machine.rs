@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::Command;
 
 pub(in crate::setup) const STORAGE: &str = "pintle-storage";
-pub(in crate::setup) const APISERVER: &str = "pintle-apiserver";
+pub(super) const APISERVER: &str = "pintle-apiserver";
 pub(in crate::setup) const ARCHIVER: &str = "pintle-archive";
 pub(super) const PROGRAM: &str = "/usr/bin/pintle";
 pub(in crate::setup) const DATA: &str = "/var/lib/pintle/storage";

@@ -12,7 +12,7 @@ mod services;
 mod static_pod;
 mod systemd;
 
-pub(super) use machine::{APISERVER, ARCHIVER, DATA, Facts, STORAGE, check_root, systemctl};
+pub(super) use machine::{ARCHIVER, DATA, Facts, STORAGE, check_root, systemctl};
 pub(super) use others::{PROBE_TIMEOUT, installed_files};
 pub(super) use places::Places;
 pub(super) use plan::{Plan, installed};

@@ -31,6 +31,7 @@ fn starts_empty(args: &InstallArgs) -> Result<bool, Failure> {
 
 pub(super) async fn install(args: &InstallArgs, plan: &Plan<'_>) -> Result<(), Failure> {
     let bundle = plan.bundle;
+    others::check_access_settings(bundle).await?;
     if !args.no_start {
         check_start(plan).await?;
     }
@@ -74,7 +75,6 @@ async fn check_start(plan: &Plan<'_>) -> Result<(), Failure> {
         machine::check_unused()?;
     }
 
-    others::check_access_settings(plan.bundle).await?;
     if state != "active" {
         others::check_encryption(plan).await?;
     }

@@ -6,8 +6,7 @@ use crate::setup::changes::{Changes, Readers, read, say};
 use crate::setup::cluster::{Installation, Membership};
 use crate::setup::host::CLIENT_PORT;
 use crate::setup::install::{
-    APISERVER, ARCHIVER, DATA, MEMBER_POD, PROBE_TIMEOUT, Places, STORAGE, StaticPod, installed_files,
-    systemctl,
+    ARCHIVER, DATA, MEMBER_POD, PROBE_TIMEOUT, Places, STORAGE, StaticPod, installed_files, systemctl,
 };
 use crate::setup::layout::{STORAGE_CLIENT, STORAGE_ENV};
 use crate::setup::settings::set_membership;
@@ -94,7 +93,9 @@ impl<'a> Servers<'a> {
             if Instant::now() >= deadline {
                 return Err(Failure::with_help(
                     format!("the member is restored, but not ready after {time_limit:?}: {problem}"),
-                    &format!("run `{command}` with the same file on all machines, and then here again"),
+                    &format!(
+                        "give all machines the same snapshot and --id, and then repeat `{command}` here"
+                    ),
                 ));
             }
             sleep(POLL_INTERVAL).await;
@@ -108,9 +109,10 @@ impl<'a> Servers<'a> {
             systemctl(&["enable", "--now", ARCHIVER])?;
         }
         if !self.is_kubeadm() {
-            systemctl(&["enable", "--now", APISERVER])?;
+            // Only `pintle install` starts an API server, after it has compared its settings with those of the others.
             return say(
-                "The restored cluster serves. When all machines are restored, restart each controller manager and scheduler.",
+                "The restored cluster serves. When all machines are restored, restart each controller manager and scheduler.\n\
+                 If the API server of this machine does not run, install the newest bundle.",
             );
         }
 

@@ -169,8 +169,8 @@ impl<'a> Plan<'a> {
                         path.display()
                     ),
                     &format!(
-                        "all machines get this file from there. To keep it, copy it to {name} in that directory, run `pintle init`, \
-                         and install the new bundles. To give it up, delete it"
+                        "if your directory is an old copy, use the newest one. To keep an edit, copy the file to {name} in the directory, run \
+                         `pintle init`, and install the new bundles. To give it up, copy the directory's file over it"
                     ),
                 ));
             }
