@@ -36,12 +36,12 @@ pub(super) async fn run(cluster: &Cluster) {
     let new = replace_third_machine(cluster).await;
     for (node, number) in [&cluster.nodes[0], &cluster.nodes[1], new].into_iter().zip(1..) {
         let server = format!("--server https://10.0.0.{number}:6443 get configmaps");
+        gateway.until(&format!("kubectl {server}")).await;
         gateway
             .try_run(&format!("kubectl --kubeconfig /shared/alice.conf {server}"))
             .await
             .assert_failure("You must be logged in");
 
-        gateway.until(&format!("kubectl {server}")).await;
         node.until(r#"grep '"level":"Request"' /var/log/pintle/audit.log | grep --count /namespaces/default/configmaps"#).await;
     }
 }
@@ -51,9 +51,7 @@ async fn has_safe_defaults(cluster: &Cluster) {
     let node = &cluster.nodes[1];
     cluster.gateway.run("kubectl create secret generic key --from-literal value=plain").await;
     node.run("source /etc/pintle/ctl.env; pintle ctl get /registry/secrets/default/key | grep --text --count k8s:enc:secretbox").await;
-    assert!(
-        first_cluster::run(&cluster.gateway, "pintle history secret/key").await.contains("kubernetes-admin")
-    );
+    cluster.gateway.until("pintle history secret/key | grep kubernetes-admin").await;
     node.until("pintle ctl archive verify /var/lib/pintle/archive --archive-key-file /etc/pintle/pki/archive.key | grep intact").await;
 
     for (component, key) in
