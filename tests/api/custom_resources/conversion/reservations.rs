@@ -49,7 +49,7 @@ async fn start() -> (Cluster, WebhookServer) {
     (cluster, webhook)
 }
 
-/// Stores `one` anew, so that no conversion of it is cached. Returns its resourceVersion.
+/// Stores `one` again, so that no conversion of it is cached. Returns its resourceVersion.
 async fn reset(cluster: &mut Cluster) -> String {
     for name in ["one", "new"] {
         cluster.send("DELETE", &format!("{V1}/{name}"), "").await;

@@ -1,16 +1,15 @@
 //! The installation of a machine whose servers are kubeadm's static Pods. kubeadm starts and upgrades them.
 
-use super::others::{self, PROBE_TIMEOUT, bundled_files};
+use super::others::{self, bundled_files};
 use super::plan::Plan;
 use super::static_pod::APISERVER_POD;
 use super::{InstallArgs, check_may_found, readiness, rotation, services};
 use crate::ctl::remove_member_at;
-use crate::page_client::PageClient;
 use crate::setup::bundle::Bundle;
 use crate::setup::changes::say;
 use crate::setup::cluster::Membership;
 use crate::setup::host::{API_PORT, CLIENT_PORT, PEER_PORT};
-use crate::setup::layout::{KUBEADM_INIT, KUBEADM_JOIN, KUBELET_CLIENT, PATCHES, STORAGE_CLIENT};
+use crate::setup::layout::{KUBEADM_INIT, KUBEADM_JOIN, PATCHES, STORAGE_CLIENT};
 use pintle_command::failure::Failure;
 
 pub(super) async fn install(args: &InstallArgs, plan: &Plan<'_>) -> Result<(), Failure> {
@@ -81,8 +80,7 @@ async fn update(args: &InstallArgs, plan: &Plan<'_>) -> Result<(), Failure> {
         return if restarts { say("would restart the API server") } else { Ok(()) };
     }
 
-    let client = PageClient::new(bundled_files(bundle, KUBELET_CLIENT), PROBE_TIMEOUT)?;
-    let outdated = if restarts { readiness::process_of_apiserver(bundle, &client).await } else { None };
+    let outdated = if restarts { readiness::process_of_apiserver(bundle).await? } else { None };
     services::write_files(plan)?;
     services::start_archiver(plan)?;
     plan.write_record()?;

@@ -61,9 +61,14 @@ pub(super) async fn wait(bundle: &Bundle, time_limit: Duration) -> Result<Readin
 }
 
 /// Tells the present process of this machine's API server from later ones. `None` if it does not respond.
-pub(super) async fn process_of_apiserver(bundle: &Bundle, client: &PageClient) -> Option<String> {
-    let page = client.get(&format!("{}/metrics", bundle.host.url(API_PORT))).await.ok()?;
-    page.lines().find(|line| line.starts_with("process_start_time_seconds ")).map(str::to_owned)
+pub(super) async fn process_of_apiserver(bundle: &Bundle) -> Result<Option<String>, Failure> {
+    let url = format!("{}/metrics", bundle.host.url(API_PORT));
+    let Ok(page) = apiserver_client(bundle)?.get(&url).await else { return Ok(None) };
+    Ok(page.lines().find(|line| line.starts_with("process_start_time_seconds ")).map(str::to_owned))
+}
+
+fn apiserver_client(bundle: &Bundle) -> Result<PageClient, Failure> {
+    PageClient::new(bundled_files(bundle, KUBELET_CLIENT), PROBE_TIMEOUT)
 }
 
 /// Waits until the API server of this machine is ready with the settings of the bundle, and is not the `outdated` process.
@@ -75,7 +80,7 @@ pub(super) async fn wait_for_settings(
 ) -> Result<(), Failure> {
     let _spinner = spinner("waiting for the settings of the API server");
     let wanted = bundle.digests()?;
-    let client = PageClient::new(bundled_files(bundle, KUBELET_CLIENT), PROBE_TIMEOUT)?;
+    let client = apiserver_client(bundle)?;
     let url = bundle.host.url(API_PORT);
 
     let check = async || {

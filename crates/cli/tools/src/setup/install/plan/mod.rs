@@ -271,9 +271,10 @@ impl<'a> Plan<'a> {
         }
 
         let before = self.installed.as_ref().and_then(|installed| installed.files.get(&name));
-        match before {
-            Some(before) => self.changes.update(path("etc"), before, text, Readers::Everybody)?,
-            None => drop(self.changes.create(path("etc"), text, Readers::Everybody)?),
+        if let Some(before) = before {
+            self.changes.update(path("etc"), before, text, Readers::Everybody)?;
+        } else {
+            self.changes.create(path("etc"), text, Readers::Everybody)?;
         }
         self.next.files.insert(name, text.to_owned());
         Ok(())
