@@ -76,8 +76,7 @@ async fn only_strict_mode_rejects_requests_that_can_not_be_audited() {
 
 #[tokio::test]
 async fn write_whose_deadline_passes_before_it_begins_is_not_stored() {
-    // After 1 s, the wait of the mode `blocking` ends together with the deadline.
-    let cases = [("blocking", "100ms"), ("blocking", "1s"), ("blocking-strict", "100ms"), ("batch", "1ns")];
+    let cases = [("blocking", "100ms"), ("blocking", "2s"), ("blocking-strict", "100ms"), ("batch", "1ns")];
     for (mode, timeout) in cases {
         let webhook = WebhookServer::start(Planned::Never).await;
         let mode = format!("--audit-webhook-mode={mode}");

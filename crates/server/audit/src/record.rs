@@ -6,7 +6,7 @@
 //! The last event is emitted when the record is dropped: by the response body that it moved into, by the task
 //! of an upgraded connection, or with the request if the client disconnects before there is a response.
 
-use super::backend::{Backends, NotStored, Receipts, Reservation};
+use super::backend::{Backends, NotStored, Receipts, Room};
 use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
 use super::recorded_body::{Encoding, RecordedBody, is_whole};
@@ -31,7 +31,8 @@ const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
 #[derive(Debug)]
 pub struct AuditRecord {
     backends: Arc<Backends>,
-    reservation: Reservation,
+    /// It is reserved when the request may begin.
+    room: Room,
     deadline: Option<Instant>,
     pub(super) sources: Sources,
     /// Version of the server, whose types responses have.
@@ -66,7 +67,7 @@ impl AuditRecord {
         let context = Arc::new(AuditContext::new(records_objects, detail.omits_managed_fields));
 
         AuditRecord {
-            reservation: backends.reserve(),
+            room: if backends.have_room() { Room::Reserved } else { Room::Limited },
             deadline: request.deadline,
             backends,
             sources,
@@ -95,6 +96,7 @@ impl AuditRecord {
     /// # Errors
     /// If the request must not continue. After [`NotStored::Failed`], the record has no further events.
     pub async fn request_received(&mut self) -> Result<(), NotStored> {
+        self.reserve_room().await?;
         if self.detail.omitted.has(Stage::RequestReceived) {
             return Ok(());
         }
@@ -105,12 +107,8 @@ impl AuditRecord {
             return Ok(());
         }
 
-        let stored = self.backends.store(&[event], self.reservation).wait(self.deadline).await;
-        match stored {
-            Ok(()) => self.reservation = self.backends.confirm(self.reservation),
-            Err(NotStored::Failed) => self.is_finished = true,
-            Err(NotStored::DeadlineExceeded) => {}
-        }
+        let stored = self.backends.store(&[event], self.room).wait(self.deadline).await;
+        self.is_finished = stored == Err(NotStored::Failed);
         stored
     }
 
@@ -198,20 +196,30 @@ impl AuditRecord {
         encoding.to_json(document, self.detail.omits_managed_fields, self.version)
     }
 
+    /// Waits while the queue of a blocking backend is full.
+    async fn reserve_room(&mut self) -> Result<(), NotStored> {
+        if self.room == Room::Limited {
+            self.backends.wait_for_room(self.deadline).await?;
+            self.room = Room::Reserved;
+        }
+        Ok(())
+    }
+
     /// Emits an event, and waits for the backends as their modes ask.
     async fn emit(&mut self, stage: Stage) {
-        let deadline = self.deadline;
         // Only the first event can stop a request. The backends count and log those that they lose.
+        let _ = self.reserve_room().await;
+        let deadline = self.deadline;
         let _ = self.store(&[stage]).wait(deadline).await;
     }
 
     /// Stores the events of these stages, after the first event if that is not stored yet.
-    fn store(&mut self, stages: &[Stage]) -> Receipts<'_> {
+    fn store(&mut self, stages: &[Stage]) -> Receipts {
         let received = self.received.take();
         let later = stages.iter().filter_map(|stage| self.event(*stage));
         let events: Vec<Bytes> = received.into_iter().chain(later).collect();
 
-        self.backends.store(&events, self.reservation)
+        self.backends.store(&events, self.room)
     }
 
     fn event(&self, stage: Stage) -> Option<Bytes> {

@@ -4,9 +4,9 @@
 //! event > truncate > queue > batches -+-> log file, on a thread that may block
 //!                                     +-> webhook
 //! ```
-//! Queues are bounded in bytes, and in batch mode also in events. In the blocking modes, a request reserves room
-//! when it begins. A slow or dead backend delays a request by a bounded time, and loses events, which are
-//! counted.
+//! Queues are bounded in bytes, and in batch mode also in events. In batch mode, a slow backend loses events, which are
+//! counted. In the blocking modes, it makes requests wait: a request begins only when the queue has room, and then all its
+//! events are queued.
 
 mod batches;
 mod log_file;
@@ -16,6 +16,7 @@ mod receipt;
 mod webhook;
 
 pub use log_file::LogFileError;
+pub(super) use queue::Room;
 pub use receipt::NotStored;
 pub(super) use receipt::Receipts;
 
@@ -31,7 +32,7 @@ use pintle_config::{
 use pintle_meta::value::{parse, to_json};
 use pintle_sources::Sources;
 use pintle_transport::KubeconfigError;
-use queue::{Queue, Room};
+use queue::Queue;
 use receipt::Receipt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -64,13 +65,6 @@ pub(super) struct Backends {
     events: AtomicU64,
 }
 
-/// Room for the events of one request.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Reservation {
-    log: Room,
-    webhook: Room,
-}
-
 /// Backend that can't start.
 #[derive(Debug, thiserror::Error)]
 pub enum BackendError {
@@ -87,6 +81,8 @@ struct Backend {
     mode: AuditMode,
     /// Events above this size in bytes lose their objects.
     max_event_size: Option<usize>,
+    /// Size of the queue beyond which large events lose their objects, in bytes.
+    bytes_with_objects: usize,
     queue: Arc<Queue>,
     lost: Arc<LostEvents>,
 }
@@ -114,36 +110,32 @@ impl Backends {
         Ok(Backends { log, webhook, tasks, encoders: TaskTracker::new(), events: AtomicU64::new(0) })
     }
 
-    /// Reserves room for the events of a new request. It never waits: a slow backend would delay health checks,
-    /// and requests would pile up before flow control.
-    pub(super) fn reserve(&self) -> Reservation {
-        let reserve = |backend: &Option<Backend>| match backend {
-            Some(backend) if backend.mode != AuditMode::Batch => backend.queue.reserve(),
-            _ => Room::Limited,
-        };
-        Reservation { log: reserve(&self.log), webhook: reserve(&self.webhook) }
+    /// Whether a request can begin now: no blocking backend has a full queue.
+    pub(super) fn have_room(&self) -> bool {
+        !self.blocking().any(|backend| backend.queue.is_full())
     }
 
-    /// Reserves room in the strict backends, which have stored the first event of a request.
-    pub(super) fn confirm(&self, reservation: Reservation) -> Reservation {
-        let confirm = |backend: &Option<Backend>, room| match backend {
-            Some(backend) if backend.mode == AuditMode::BlockingStrict => Room::Reserved,
-            _ => room,
+    /// Waits until a request can begin.
+    pub(super) async fn wait_for_room(&self, deadline: Option<Instant>) -> Result<(), NotStored> {
+        let free = async {
+            for backend in self.blocking() {
+                backend.queue.until_free().await;
+            }
         };
-        Reservation {
-            log: confirm(&self.log, reservation.log),
-            webhook: confirm(&self.webhook, reservation.webhook),
-        }
+        receipt::until(deadline, free).await
     }
 
-    /// Passes events of one request to all backends, in order.
-    pub(super) fn store(&self, events: &[Bytes], reservation: Reservation) -> Receipts<'_> {
+    fn blocking(&self) -> impl Iterator<Item = &Backend> {
+        self.all().filter(|backend| backend.mode != AuditMode::Batch)
+    }
+
+    /// Passes events of one request to all backends, in order. Only the blocking backends reserve `room`.
+    pub(super) fn store(&self, events: &[Bytes], room: Room) -> Receipts {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
 
-        let Reservation { log, webhook } = reservation;
         Receipts {
-            log: self.log.as_ref().map_or(Receipt::Done, |backend| backend.store(events, log)),
-            webhook: self.webhook.as_ref().map_or(Receipt::Done, |backend| backend.store(events, webhook)),
+            log: self.log.as_ref().map_or(Receipt::Done, |backend| backend.store(events, room)),
+            webhook: self.webhook.as_ref().map_or(Receipt::Done, |backend| backend.store(events, room)),
         }
     }
 
@@ -268,10 +260,17 @@ impl Backend {
         drop(tasks.spawn(batches.run()));
 
         let max_event_size = delivery.truncate.map(|limits| limits.max_event_size);
-        Backend { mode: delivery.mode, max_event_size, queue, lost }
+        let bytes_with_objects = match delivery.mode {
+            // Otherwise a client could fill the queue with a few large objects, and the next requests would leave no trace.
+            AuditMode::Batch => QUEUE_BYTES / 4 * 3,
+            // Only the requests that had begun when the queue became full get here.
+            AuditMode::Blocking | AuditMode::BlockingStrict => 2 * QUEUE_BYTES,
+        };
+        Backend { mode: delivery.mode, max_event_size, bytes_with_objects, queue, lost }
     }
 
-    fn store(&self, events: &[Bytes], room: Room) -> Receipt<'_> {
+    fn store(&self, events: &[Bytes], room: Room) -> Receipt {
+        let room = if self.mode == AuditMode::Batch { Room::Limited } else { room };
         let limit = self.max_event_size.unwrap_or(usize::MAX);
         if events.iter().all(|event| event.len() <= limit) {
             return self.store_as_they_are(events, room);
@@ -289,31 +288,30 @@ impl Backend {
         }
     }
 
-    fn store_as_they_are(&self, events: &[Bytes], room: Room) -> Receipt<'_> {
+    fn store_as_they_are(&self, events: &[Bytes], room: Room) -> Receipt {
         let mut last = Receipt::Done;
         for event in events {
-            let (stored, receipt) = Receipt::new(self.mode, &self.queue);
+            let (stored, receipt) = Receipt::new(self.mode);
             let is_queued = self.queue.push(self.fit(event), room, stored);
             last = if is_queued { receipt } else { self.lose(1, "the queue is full") };
         }
         last
     }
 
-    /// The event, without its objects if the queue is nearly full. Otherwise a client could fill the queue
-    /// with a few large objects, and the next requests would leave no trace.
+    /// The event, without its objects if they would take too much memory.
     fn fit(&self, event: &Bytes) -> Bytes {
         if event.len() <= SMALL_EVENT {
             // Its buffer has spare capacity, which the queue would not count.
             return Bytes::copy_from_slice(event);
         }
-        if self.queue.has_spare_room(event.len()) {
+        if self.queue.bytes() + event.len() <= self.bytes_with_objects {
             return event.clone();
         }
 
         without_objects(event, usize::MAX).unwrap_or_else(|| event.clone())
     }
 
-    fn lose(&self, events: usize, reason: &str) -> Receipt<'_> {
+    fn lose(&self, events: usize, reason: &str) -> Receipt {
         self.lost.add(events, reason);
         if self.mode == AuditMode::BlockingStrict { Receipt::Lost } else { Receipt::Done }
     }
@@ -370,6 +368,7 @@ mod tests {
         let backend = Backend {
             mode: AuditMode::Batch,
             max_event_size: None,
+            bytes_with_objects: 7 * SMALL_EVENT,
             queue: Arc::new(Queue::new(100, 10 * SMALL_EVENT, 100)),
             lost: Arc::new(LostEvents::new("webhook")),
         };

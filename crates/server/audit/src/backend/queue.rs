@@ -19,8 +19,8 @@ pub(super) struct Queue {
     full_batch: usize,
     state: Mutex<State>,
     changed: Notify,
-    /// Whether a request has waited in vain since the last stored batch.
-    is_late: AtomicBool,
+    /// Wakes the requests that wait for room.
+    freed: Notify,
     /// Whether the bytes have reached their limit. It is written under the lock, and read without it.
     is_full: AtomicBool,
 }
@@ -32,30 +32,22 @@ struct State {
     /// Events and bytes, including those in batches that are being stored.
     events: usize,
     bytes: usize,
-    /// The part of `bytes` in events without reserved room.
-    limited_bytes: usize,
-    /// Rises with each finished batch after which the queue is not full.
-    epoch: u64,
     is_closed: bool,
 }
 
 /// Which room the events of a request have in a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Room {
-    /// They share the limit in bytes with other events of this kind.
+pub(crate) enum Room {
+    /// Only what is left below the limits.
     Limited,
-    /// All that they need, because a request that ends can't wait. No new request gets this while the queue is
-    /// full, so the excess is bounded by the requests that were open then.
+    /// All that they need, because a request that has begun can't be undone. No request gets this while the queue is full, so
+    /// the excess is bounded by the requests that were open then.
     Reserved,
-    /// The queue was full in this epoch. The room is limited until the next one, and then reserved.
-    Deferred(u64),
 }
 
 #[derive(Debug)]
 struct QueuedEvent {
     event: Bytes,
-    /// Its size if its room is limited, otherwise 0.
-    limited_bytes: usize,
     queued: Instant,
     /// Confirms the event to a request that waits for it.
     stored: Option<oneshot::Sender<()>>,
@@ -76,38 +68,39 @@ impl Queue {
             full_batch,
             state: Mutex::default(),
             changed: Notify::new(),
-            is_late: AtomicBool::new(false),
+            freed: Notify::new(),
             is_full: AtomicBool::new(false),
         }
     }
 
-    /// Room for the events of a request that begins now.
-    pub(super) fn reserve(&self) -> Room {
-        if !self.is_full.load(Ordering::Relaxed) {
-            return Room::Reserved;
-        }
+    pub(super) fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
+    }
 
-        let state = self.state.lock();
-        if state.bytes < self.max_bytes { Room::Reserved } else { Room::Deferred(state.epoch) }
+    /// Waits until the queue is not full.
+    pub(super) async fn until_free(&self) {
+        loop {
+            let freed = self.freed.notified();
+            if self.state.lock().bytes < self.max_bytes {
+                return;
+            }
+            freed.await;
+        }
     }
 
     /// Adds an event. Returns false if there is no room for it.
     pub(super) fn push(&self, event: Bytes, room: Room, stored: Option<oneshot::Sender<()>>) -> bool {
         let mut state = self.state.lock();
-        let is_limited = room == Room::Limited || room == Room::Deferred(state.epoch);
-        let limited_bytes = if is_limited { event.len() } else { 0 };
-
-        let has_room =
-            state.events < self.max_events && state.limited_bytes + limited_bytes <= self.max_bytes;
+        let has_room = room == Room::Reserved
+            || (state.events < self.max_events && state.bytes + event.len() <= self.max_bytes);
         if state.is_closed || !has_room {
             return false;
         }
 
         state.events += 1;
         state.bytes += event.len();
-        state.limited_bytes += limited_bytes;
         state.waiting_bytes += event.len();
-        state.waiting.push_back(QueuedEvent { event, limited_bytes, queued: Instant::now(), stored });
+        state.waiting.push_back(QueuedEvent { event, queued: Instant::now(), stored });
         if state.bytes >= self.max_bytes {
             self.is_full.store(true, Ordering::Relaxed);
         }
@@ -119,9 +112,9 @@ impl Queue {
         true
     }
 
-    /// Whether a quarter of the bytes stays free with an event of this size.
-    pub(super) fn has_spare_room(&self, size: usize) -> bool {
-        self.state.lock().bytes + size <= self.max_bytes / 4 * 3
+    /// Size of the events that are not stored.
+    pub(super) fn bytes(&self) -> usize {
+        self.state.lock().bytes
     }
 
     /// Whether the waiting events must be stored now: they fill a batch, or much of the queue. Events that
@@ -129,16 +122,6 @@ impl Queue {
     fn has_batch(&self, state: &State) -> bool {
         let events = self.full_batch.min(self.max_events.div_ceil(2));
         state.waiting.len() >= events || state.waiting_bytes > self.max_bytes / 8
-    }
-
-    /// Whether the backend is too slow for requests to wait for it.
-    pub(super) fn is_late(&self) -> bool {
-        self.is_late.load(Ordering::Relaxed)
-    }
-
-    /// Records that a request has waited in vain. Others don't wait until a batch is stored.
-    pub(super) fn set_late(&self) {
-        self.is_late.store(true, Ordering::Relaxed);
     }
 
     /// Number of events that are not stored.
@@ -212,8 +195,6 @@ impl Batch {
 
     /// Confirms that the events are stored.
     pub(super) fn stored(mut self) {
-        self.queue.is_late.store(false, Ordering::Relaxed);
-
         for stored in self.events.iter_mut().filter_map(|queued| queued.stored.take()) {
             // This fails if the request waits no longer.
             let _is_received = stored.send(());
@@ -224,15 +205,12 @@ impl Batch {
 impl Drop for Batch {
     fn drop(&mut self) {
         let bytes: usize = self.events.iter().map(|queued| queued.event.len()).sum();
-        let limited_bytes: usize = self.events.iter().map(|queued| queued.limited_bytes).sum();
 
         let mut state = self.queue.state.lock();
         state.events -= self.events.len();
         state.bytes -= bytes;
-        state.limited_bytes -= limited_bytes;
-        if state.bytes < self.queue.max_bytes {
-            state.epoch += 1;
-            self.queue.is_full.store(false, Ordering::Relaxed);
+        if state.bytes < self.queue.max_bytes && self.queue.is_full.swap(false, Ordering::Relaxed) {
+            self.queue.freed.notify_waiters();
         }
     }
 }
@@ -248,24 +226,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn full_queue_limits_only_the_requests_that_begin_then() {
+    async fn full_queue_takes_only_reserved_events_until_a_batch_is_stored() {
         let queue = Arc::new(Queue::new(usize::MAX, 5, 100));
-        let fill = |room| queue.push(Bytes::from_static(b"12345"), room, None);
-        let early = queue.reserve();
-        assert!(fill(early));
-
-        let late = queue.reserve();
-        assert!(fill(late));
-        assert!(!fill(late));
-        assert!(!push(&queue, "1"));
-        assert!(fill(early));
-
-        queue.next_batch(100, MINUTE).await.unwrap().stored();
-        assert_eq!(queue.reserve(), Room::Reserved);
         assert!(push(&queue, "12345"));
-        for _ in 0..3 {
-            assert!(fill(late), "the queue has had room since");
-        }
+        assert!(!push(&queue, "1"));
+        assert!(queue.push(Bytes::from_static(b"12345"), Room::Reserved, None));
+
+        let mut free = std::pin::pin!(queue.until_free());
+        assert!(timeout(Duration::ZERO, &mut free).await.is_err());
+        queue.next_batch(100, MINUTE).await.unwrap().stored();
+        free.await;
+        assert!(!queue.is_full());
     }
 
     #[tokio::test(start_paused = true)]
