@@ -32,9 +32,8 @@ async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
     let page = cluster.until(STATES, is_open).await;
     assert_eq!(page.items_at(&["webhooks"])[0].text_at(&["lastError"]), "no connection within 2s");
 
-    let reply = cluster.send("POST", DRY_RUN, &named("a")).await;
-    assert_eq!(reply.status, 201);
-    assert!(reply.header("warning").contains("was skipped: circuit breaker open"), "{reply:?}");
+    // The webhook with the policy Ignore is still called, so a request with less time than its timeout is not admitted.
+    assert_eq!(cluster.send("POST", &format!("{DRY_RUN}&timeout=1s"), &named("a")).await.status, 504);
     let message = cluster.error(500, "POST", SECRETS, &named("s")).await;
     assert!(message.contains("circuit breaker open"), "{message}");
 
@@ -45,6 +44,7 @@ async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
     backend.serve(|_, review| response("200 OK", "", deny(review)));
     cluster.until(STATES, |page| !is_open(page)).await;
     cluster.error(403, "POST", DRY_RUN, &named("a")).await;
+    cluster.error(403, "POST", SECRETS, &named("s")).await;
 }
 
 #[tokio::test]

@@ -126,7 +126,7 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     ours(
         "pintle_admission_webhook_circuit_breaker_open",
         Gauge,
-        "Whether requests have stopped waiting for an admission webhook that does not answer.",
+        "Whether an admission webhook is unreachable. With the failure policy Fail, requests are then rejected at once.",
     )
     .with_labels(&["configuration", "name", "type"]),
     new(

@@ -1,5 +1,7 @@
-//! Circuit breaker of a webhook's server. It changes when the result of a call comes, never what it is, so
-//! only probes open it: new connections, which no client can influence. A call without a response merely
+//! Circuit breaker of a webhook's server. While it is open, the webhooks with the failure policy `Fail` reject requests
+//! without a call. It never admits a request: a webhook with `Ignore` is always called.
+//!
+//! Only probes open it: new connections, which no client can influence. A call without a response merely
 //! starts them.
 //!
 //! ```text
@@ -10,7 +12,7 @@
 //! ```
 //!
 //! Counting calls without a response would also protect from a webhook that hangs. But clients choose the objects and the
-//! deadlines of calls, so with the failure policy `Ignore` they could turn the webhook off for everybody.
+//! deadlines of calls, so they could make the webhook reject the requests of everybody.
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::Mutex;

@@ -37,7 +37,6 @@ struct Failure {
 enum Cause {
     /// The call fails in kube-apiserver, too.
     Webhook,
-    BreakerOpen,
     /// kube-apiserver would read the response, which may be a denial, so no failure policy ignores it.
     UnsupportedResponse,
 }
@@ -53,8 +52,7 @@ impl From<CallError> for Failure {
         let (code, cause) = match &error {
             CallError::Failed(WebhookError::Rejected { code, .. }) => (code.as_u16(), Cause::Webhook),
             CallError::Failed(WebhookError::TooLarge { .. }) => (503, Cause::UnsupportedResponse),
-            CallError::Failed(_) => (503, Cause::Webhook),
-            CallError::BreakerOpen(_) => (503, Cause::BreakerOpen),
+            CallError::Failed(_) | CallError::BreakerOpen(_) => (503, Cause::Webhook),
         };
         Failure { why: format!("failed to call webhook: {error}"), code, cause }
     }
@@ -100,11 +98,7 @@ impl Webhook {
         let key = format!("failed-open.{phase}.webhook.admission.k8s.io/{call}");
         request.annotations.add(&key, || name.as_str());
 
-        if failure.cause == Cause::BreakerOpen {
-            request.warnings.add(format!("admission webhook {name:?} was skipped: circuit breaker open"));
-        } else {
-            tracing::warn!(webhook = %name, error = failure.why, "admission webhook failed; its failure policy is Ignore");
-        }
+        tracing::warn!(webhook = %name, error = failure.why, "admission webhook failed; its failure policy is Ignore");
         Ok(None)
     }
 
@@ -158,7 +152,7 @@ impl Webhook {
             if self.is_mutating { usage.mutating_webhooks.begin() } else { usage.validating_webhooks.begin() }
         });
         let body = || review::request(version, &uid, context, versioned);
-        let response = server.call(body, timeout).await?;
+        let response = server.call(self.ignores_failures, body, timeout).await?;
 
         if response.starts_with(PROTOBUF_PREFIX) {
             let why = "failed to call webhook: the response is protobuf, but JSON was requested".to_owned();
@@ -291,13 +285,15 @@ impl Clients {
 }
 
 impl Server {
-    /// Posts a review, unless the breaker is open.
+    /// Posts a review. While the breaker is open, it fails at once, unless the caller `ignores_failures`: the server may
+    /// have recovered since the last probe, and deny the request.
     pub(super) async fn call(
         &self,
+        ignores_failures: bool,
         body: impl FnOnce() -> Bytes,
         timeout: Duration,
     ) -> Result<Bytes, CallError> {
-        if let Some(outage) = self.outage() {
+        if !ignores_failures && let Some(outage) = self.outage() {
             return Err(CallError::BreakerOpen(outage.last_error));
         }
 
