@@ -3,7 +3,7 @@
 use super::others::{self, bundled_files};
 use super::plan::Plan;
 use super::static_pod::APISERVER_POD;
-use super::{InstallArgs, check_may_found, readiness, rotation, services};
+use super::{InstallArgs, check_may_found, first_write, readiness, rotation, services};
 use crate::ctl::remove_member_at;
 use crate::setup::bundle::Bundle;
 use crate::setup::changes::say;
@@ -51,6 +51,7 @@ async fn prepare(args: &InstallArgs, plan: &Plan<'_>) -> Result<(), Failure> {
 
     let path = |name| plan.places.of(name).display().to_string();
     if is_founder {
+        first_write::start(bundle)?;
         return say(format!(
             "No other machine has shown any data. To begin a new, empty cluster, run:\n  kubeadm init --config {}",
             path(KUBEADM_INIT)

@@ -17,9 +17,9 @@ use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use pintle_wire::etcdserverpb as wire;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::first_history::{Candidates, Choice};
+use super::first_history::{Candidates, Choice, MAJORITY_TIMEOUT, needs_majority};
 use super::session::Session;
 use crate::dial::Endpoint;
 use crate::etcd::call::new_request;
@@ -30,6 +30,10 @@ use crate::{Error, Event, KeyRange, RangeRequest, Reason, Result, Revision};
 
 /// Interval at which members are read until a history is chosen.
 const CANDIDATE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Why a member is not used yet.
+const EMPTY_MINORITY: &str = "the member is empty, and no majority of the endpoints confirms that; start the other members, or \
+    remove their endpoints if this is meant to be a new cluster";
 
 /// How long a new member waits for the revision of those in use. It may be needed because they hang.
 const COMPARISON_TIMEOUT: Duration = Duration::from_secs(1);
@@ -196,6 +200,7 @@ impl Continuity {
             return Ok(());
         }
 
+        let begun = Instant::now();
         loop {
             // Read first: a comparison that began before the choice says nothing.
             let is_chosen = self.candidates.lock().is_none();
@@ -212,6 +217,9 @@ impl Continuity {
             }
             if self.try_choose(endpoint, session, &header) {
                 return Ok(());
+            }
+            if needs_majority(revision_of(&header)) && begun.elapsed() >= MAJORITY_TIMEOUT {
+                return Err(EMPTY_MINORITY.into());
             }
             sleep(CANDIDATE_INTERVAL).await;
         }

@@ -12,14 +12,16 @@ use tokio::time::Instant;
 use crate::Revision;
 
 /// How long a client waits for a majority of its endpoints. It is below the timeout of a connection attempt.
-const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The same if the only data on offer is none, from less than half of the endpoints. Kubelets would stop all Pods,
-/// so the others get time to start and to elect a leader. It ends, because a new cluster may grow from one member.
-const EMPTY_MINORITY_TIMEOUT: Duration = Duration::from_secs(20);
+pub(super) const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Revision of storage before its first write.
 const EMPTY_REVISION: u64 = 1;
+
+/// Whether a member at this revision needs a majority, however long that takes. It may have lost its disk and founded a new
+/// cluster, and kubelets would then stop all Pods.
+pub(super) fn needs_majority(revision: Revision) -> bool {
+    revision.get() <= EMPTY_REVISION
+}
 
 /// A member that has not responded for this long no longer counts, so that it can't hold up the others.
 const REPORT_TTL: Duration = Duration::from_secs(2);
@@ -68,10 +70,8 @@ impl Candidates {
             return Some(Choice::Majority);
         }
 
-        let is_empty_minority = revision.get() <= EMPTY_REVISION && 2 * support < self.endpoints;
-        let timeout = if is_empty_minority { EMPTY_MINORITY_TIMEOUT } else { MAJORITY_TIMEOUT };
         let first_report = *self.first_report.get_or_insert(now);
-        if now - first_report < timeout {
+        if now - first_report < MAJORITY_TIMEOUT || needs_majority(revision) {
             return None;
         }
 
@@ -123,18 +123,15 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn empty_minority_waits_longer() {
+    async fn empty_member_is_chosen_only_by_a_majority() {
         let empty = Revision::new(EMPTY_REVISION);
-        let mut of_two = Candidates::new(2);
-        let mut of_three = Candidates::new(3);
-        assert_eq!(of_two.report(0, 7, empty), None);
-        assert_eq!(of_three.report(0, 7, empty), None);
+        for endpoints in [2, 3] {
+            let mut candidates = Candidates::new(endpoints);
+            assert_eq!(candidates.report(0, 7, empty), None);
 
-        advance(MAJORITY_TIMEOUT).await;
-        assert_eq!(of_two.report(0, 7, empty), Some(Choice::BestAvailable));
-        assert_eq!(of_three.report(0, 7, empty), None);
-
-        advance(EMPTY_MINORITY_TIMEOUT).await;
-        assert_eq!(of_three.report(0, 7, empty), Some(Choice::BestAvailable));
+            advance(Duration::from_secs(3600)).await;
+            assert_eq!(candidates.report(0, 7, empty), None);
+            assert_eq!(candidates.report(1, 7, empty), Some(Choice::Majority));
+        }
     }
 }
