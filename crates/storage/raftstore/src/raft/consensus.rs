@@ -3,6 +3,7 @@
 mod elections;
 mod error;
 mod heartbeats;
+mod lost_leader;
 mod membership;
 mod peer_requests;
 mod proposals;
@@ -32,6 +33,7 @@ use crate::log::{EntryId, Log, LogReader};
 use crate::store::Store;
 use elections::Participation;
 use error::{ended, stopped};
+use lost_leader::LostLeader;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::metrics::RaftMetrics;
@@ -91,6 +93,8 @@ pub struct Consensus {
     disk_quota: DiskQuota,
     timeouts: RaftTimeouts,
     leader_contact: LeaderContact,
+    lost_leader: Arc<LostLeader>,
+    peers: Arc<dyn Peers>,
     /// Whether this leader sends no heartbeats, because it has lost its quorum.
     are_heartbeats_paused: Arc<AtomicBool>,
     participation: Arc<Mutex<Participation>>,
@@ -137,7 +141,7 @@ impl Consensus {
         let term_nonces = TermNonces::decode(log.state().vote);
         let term_nonces = Arc::new(term_nonces.map_err(|error| ConsensusError::Stopped(error.to_string()))?);
         let network = Network::new(
-            peers,
+            Arc::clone(&peers),
             Arc::downgrade(&store),
             Arc::clone(&pre_votes),
             Arc::clone(&links),
@@ -167,6 +171,8 @@ impl Consensus {
             disk_quota,
             timeouts,
             leader_contact: LeaderContact::new(timeouts.election),
+            lost_leader: Arc::default(),
+            peers,
             are_heartbeats_paused: Arc::default(),
             participation: Arc::default(),
             pre_votes,
@@ -211,7 +217,9 @@ impl Consensus {
 
     /// Sends heartbeats and starts elections. Runs until consensus stops.
     pub async fn run_timers(&self) {
-        if let Err(error) = tokio::try_join!(self.send_heartbeats(), self.start_elections()) {
+        if let Err(error) =
+            tokio::try_join!(self.send_heartbeats(), self.start_elections(), self.replace_lost_leaders())
+        {
             tracing::debug!(%error, "consensus has stopped; its timers end");
         }
     }

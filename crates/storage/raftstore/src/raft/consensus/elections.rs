@@ -15,13 +15,13 @@ use tokio::time::timeout;
 
 /// Followers take turns, so that they don't split the vote. This many turns last one election timeout. For
 /// longer round trips than a turn, see `pre_votes`.
-const TURNS: u32 = 8;
+pub(super) const TURNS: u32 = 8;
 
 /// The part of openraft's state that decides when to campaign.
 #[derive(Clone, Copy)]
-struct Role {
-    state: ServerState,
-    vote: Vote,
+pub(super) struct Role {
+    pub(super) state: ServerState,
+    pub(super) vote: Vote,
     /// When the vote has changed, or the last message of its leader was accepted.
     renewed: Option<Instant>,
     is_sole_voter: bool,
@@ -69,7 +69,7 @@ impl Consensus {
     }
 
     /// openraft responds only when its vote is durable, so the timer never fires during that sync.
-    async fn role(&self) -> Result<Role, ConsensusError> {
+    pub(super) async fn role(&self) -> Result<Role, ConsensusError> {
         let id = self.id;
         self.inspect(move |state| Role::of(id, state)).await
     }
@@ -104,11 +104,16 @@ impl Consensus {
 
     /// An election timeout, plus the time until the turn of this member.
     fn tolerated_silence(&self) -> Duration {
+        self.timeouts.election + self.timeouts.election / TURNS + self.time_until_turn()
+    }
+
+    /// One turn for each follower with a lower ID.
+    pub(super) fn time_until_turn(&self) -> Duration {
         let metrics = self.metrics.borrow_watched();
         let voters = metrics.membership_config.voter_ids();
         let earlier = voters.filter(|id| *id < self.id && Some(*id) != metrics.current_leader);
         let turn = self.timeouts.election / TURNS;
-        earlier.fold(self.timeouts.election + turn, |silence, _| silence + turn)
+        earlier.map(|_| turn).sum()
     }
 
     /// Time between two pre-votes. A late response to the first also counts for the second.
@@ -116,7 +121,7 @@ impl Consensus {
         one_to_two_times(self.timeouts.election / 2)
     }
 
-    async fn campaign(&self, role: Role) -> Result<(), ConsensusError> {
+    pub(super) async fn campaign(&self, role: Role) -> Result<(), ConsensusError> {
         if self.participation.lock().check_may_lead().is_err() {
             return Ok(());
         }

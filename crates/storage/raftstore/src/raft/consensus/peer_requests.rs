@@ -9,6 +9,7 @@ use super::super::snapshot_receiver::Received;
 use super::super::state_machine::{entry_id, log_id, snapshot};
 use super::super::types::Config;
 use super::error::stopped;
+use super::lost_leader::AppendStream;
 use super::{Consensus, ConsensusError, LogFault};
 use crate::executor;
 use crate::log::{EntryId, LogReader};
@@ -37,7 +38,9 @@ impl Consensus {
         requests: BoxStream<'static, Result<wire::AppendRequest, PeerError>>,
     ) -> BoxStream<'static, Result<wire::AppendResponse, PeerError>> {
         let (window, response_counter) = append_window();
+        let stream = AppendStream(Arc::clone(&self.lost_leader));
         let requests = requests.then(move |request| {
+            let _ends_with_the_requests = &stream;
             let window = window.clone();
             async move {
                 if let Ok(request) = &request {
@@ -197,7 +200,7 @@ impl Consensus {
         let response =
             if pre_vote { self.raft.pre_vote(request).await } else { self.raft.vote(request).await };
         let mut response = response.map_err(|error| unavailable(&error))?;
-        if is_outrun {
+        if is_outrun || (pre_vote && self.hears_leader_again(own_vote)) {
             response.vote_granted = false;
         }
         Ok(wire_voted(&response))

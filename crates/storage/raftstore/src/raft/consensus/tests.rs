@@ -8,8 +8,8 @@ use crate::peers::InProcessTransport;
 use crate::raft::{DiskQuota, Transport};
 use crate::store::{MemoryLimits, Options, Store};
 use futures_util::{StreamExt, stream};
-use pintle_wire::pintle::peer::AppendRequest;
 use pintle_wire::pintle::peer::append_response::Outcome;
+use pintle_wire::pintle::peer::{AppendRequest, VoteRequest};
 use pintle_wire::pintle::raft::entry::Payload;
 use pintle_wire::pintle::raft::{Entry, LogId, Member, Membership, Vote, Voters};
 use prost::Message;
@@ -97,4 +97,36 @@ async fn heartbeats_do_not_wake_those_that_wait_for_a_role() {
         _ = waiting => panic!("consensus has stopped"),
     }
     member.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pre_vote_is_granted_early_only_while_the_leader_is_down() {
+    let member = follower(&[OWN, LEADER, 3]).await;
+    let is_granted = async || {
+        let vote = Some(Vote { term: TERM + 1, node: 3, committed: false });
+        let request =
+            VoteRequest { vote, last: Some(LogId::default()), pre_vote: true, ..VoteRequest::default() };
+        member.vote(request).await.unwrap().granted
+    };
+    assert!(!is_granted().await, "it has just heard the leader");
+
+    let steps = async {
+        // The append stream has ended, and the member reaches nobody.
+        sleep(Duration::from_millis(100)).await;
+        assert!(is_granted().await);
+
+        // The leader only accepts no connections: its own stream stays open.
+        let heartbeat = AppendRequest {
+            vote: Some(Vote { term: TERM, node: LEADER, committed: true }),
+            ..AppendRequest::default()
+        };
+        let mut responses = member.append(stream::iter([Ok(heartbeat)]).chain(stream::pending()).boxed());
+        responses.next().await.unwrap().unwrap();
+        sleep(Duration::from_millis(900)).await;
+        assert!(!is_granted().await);
+    };
+    tokio::select! {
+        () = steps => member.stop().await,
+        () = member.run_timers() => panic!("consensus has stopped"),
+    }
 }
