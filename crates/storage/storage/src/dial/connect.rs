@@ -1,5 +1,6 @@
 //! Connects to a member: socket, TLS and HTTP/2. A simulated network connects without sockets, through a [`Connector`].
 
+use super::counted::Counted;
 use super::endpoint::{Endpoint, EndpointTarget};
 use super::error::{ConfigError, DialError};
 use super::transport::Transport;
@@ -63,6 +64,7 @@ pub(crate) async fn http2_handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
 ) -> Result<(Transport, Driver), DialError> {
     let limits = ClientLimits::STORAGE;
+    let reads = Arc::default();
     let (requests, connection) = Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .initial_stream_window_size(limits.stream_window)
@@ -74,9 +76,9 @@ pub(crate) async fn http2_handshake(
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(false)
-        .handshake(TokioIo::new(socket))
+        .handshake(TokioIo::new(Counted { socket, reads: Arc::clone(&reads) }))
         .await?;
-    Ok((Transport::new(requests), Box::pin(connection)))
+    Ok((Transport::new(requests, reads), Box::pin(connection)))
 }
 
 /// TLS configuration for connections to members. Changed files apply to new connections.

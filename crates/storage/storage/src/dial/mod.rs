@@ -2,6 +2,7 @@
 //! For each failed request they report whether the other side may have seen it.
 
 mod connect;
+mod counted;
 mod endpoint;
 mod error;
 mod transport;

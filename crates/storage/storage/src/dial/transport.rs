@@ -3,6 +3,8 @@
 
 use std::error::Error;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 
 use http::{HeaderValue, Request, Response};
@@ -17,6 +19,7 @@ use tracing::Instrument;
 pub struct Transport {
     connection: SendRequest<Body>,
     token: Option<HeaderValue>,
+    reads: Arc<AtomicU64>,
 }
 
 /// Why a request failed below gRPC.
@@ -37,9 +40,14 @@ pub enum TransportError {
 }
 
 impl Transport {
-    /// Uses an open connection.
-    pub fn new(connection: SendRequest<Body>) -> Transport {
-        Transport { connection, token: None }
+    /// Uses an open connection, whose socket counts its `reads`.
+    pub(super) fn new(connection: SendRequest<Body>, reads: Arc<AtomicU64>) -> Transport {
+        Transport { connection, token: None, reads }
+    }
+
+    /// A number that rises whenever bytes arrive.
+    pub(crate) fn reads(&self) -> u64 {
+        self.reads.load(Ordering::Relaxed)
     }
 
     /// Sends the token of a login with each request.

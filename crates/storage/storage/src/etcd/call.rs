@@ -52,12 +52,10 @@ where
         let session = attempts.next(pool).await?;
 
         let tried = attempts.tried().with(session.member());
-        let deadline = match options.effect {
-            // Leave time to ask another member if this one does not respond.
-            Effect::Read if pool.connected(Purpose::Call, tried).is_some() => midway(attempts.deadline()),
-            // A write must wait for its response.
-            Effect::Read | Effect::Write => attempts.deadline(),
-        };
+        // A write must wait for its response.
+        let can_move = options.effect == Effect::Read && pool.connected(Purpose::Call, tried).is_some();
+        // Leave time to ask another member if this one seems fit, and does not respond to this call.
+        let deadline = if can_move { midway(attempts.deadline()) } else { attempts.deadline() };
 
         let request = new_request(message.clone(), options.require_leader);
         let result = {
@@ -67,6 +65,7 @@ where
                 result = timeout_at(deadline, send(&session, request)) => {
                     result.map_err(|_| Reason::TimedOut)
                 }
+                reason = pool.should_leave(session.member(), tried), if can_move => Err(reason),
                 () = leader_replaced(pool, &session), if options.purpose == Purpose::Write => {
                     Err(Reason::TimedOutByLeaderFailure)
                 }

@@ -3,10 +3,12 @@
 //! A response to a range request that exceeds the message limit is read in pages at one revision, and returned as a
 //! result. Our own members implement scans, etcd does not.
 
+use std::sync::Arc;
+
 use super::call::{CallOptions, call};
 use super::call_error::{CallError, Effect, compacted_above};
 use super::client::Etcd;
-use super::connection::{Purpose, Session};
+use super::connection::{Purpose, Session, TriedMembers};
 use super::messages::{
     header_revision, range_request, range_response, scan_request, scan_response, txn_request, txn_response,
     wire_number,
@@ -232,20 +234,20 @@ impl Etcd {
     pub(super) async fn scan_range(&self, range: KeyRange, revision: Revision) -> Result<Option<ScanStream>> {
         let request = scan_request(&range, revision);
         let send = |session: &Session, request| {
-            let mut scan = session.scan.clone();
+            let (mut scan, member) = (session.scan.clone(), session.member());
             async move {
                 // With TLS, etcd sends the headers of a successful call, and "unknown service" in the
                 // trailers.
                 let mut parts = scan.scan(request).await?.into_inner();
                 let first = parts.message().await?;
-                Ok::<_, Status>(Response::new(first.map(|first| (first, parts))))
+                Ok::<_, Status>(Response::new(first.map(|first| (first, parts, member))))
             }
         };
 
         match call(&self.pool, CallOptions::read(self.options.range_timeout), request, send).await {
-            Ok(Some((first, rest))) => {
+            Ok(Some((first, rest, member))) => {
                 let first = stream::iter([Ok(scan_response(first))]);
-                Ok(Some(Box::pin(first.chain(self.parts(rest, revision)))))
+                Ok(Some(Box::pin(first.chain(self.parts(rest, member, revision)))))
             }
             Ok(None) => Ok(Some(Box::pin(stream::empty()))),
             Err(failed) if failed.unimplemented => Ok(None),
@@ -253,19 +255,24 @@ impl Etcd {
         }
     }
 
-    fn parts(&self, parts: Streaming<ScanResponse>, revision: Revision) -> ScanStream {
+    fn parts(&self, parts: Streaming<ScanResponse>, member: usize, revision: Revision) -> ScanStream {
         let range_timeout = self.options.range_timeout;
         // The state is `None` after an error, which ends the stream.
-        Box::pin(stream::unfold(Some(parts), move |parts| async move {
-            let mut parts = parts?;
-            match timeout(range_timeout, parts.message()).await {
+        Box::pin(stream::unfold(Some((parts, Arc::clone(&self.pool))), move |state| async move {
+            let (mut parts, pool) = state?;
+            let part = tokio::select! {
+                biased;
+                part = timeout(range_timeout, parts.message()) => part.map_err(|_| Reason::TimedOut),
+                reason = pool.should_leave(member, TriedMembers::default()) => Err(reason),
+            };
+            match part {
                 Ok(Ok(None)) => None,
-                Ok(Ok(Some(part))) => Some((Ok(scan_response(part)), Some(parts))),
+                Ok(Ok(Some(part))) => Some((Ok(scan_response(part)), Some((parts, pool)))),
                 Ok(Err(status)) => {
                     let error = compacted_above(Effect::Read.call_error(&status).error, revision);
                     Some((Err(error), None))
                 }
-                Err(_) => Some((Err(Effect::Read.uncertain(Reason::TimedOut)), None)),
+                Err(reason) => Some((Err(Effect::Read.uncertain(reason)), None)),
             }
         }))
     }

@@ -14,10 +14,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Response};
 
-use super::lag;
 use super::member::{Member, SUSPECT_TIME};
 use super::pool::Pool;
 use super::session::Session;
+use super::verdict;
 use crate::dial::{Driver, Transport, error_chain};
 use crate::etcd::features::progress_is_trusted;
 
@@ -53,7 +53,7 @@ async fn reconnect(pool: &Pool, index: usize) -> Infallible {
 
                 let ended = tokio::select! {
                     ended = driver => ended,
-                    never = lag::monitor(pool, &session) => match never {},
+                    never = verdict::monitor(pool, &session) => match never {},
                 };
                 drop(session);
 

@@ -12,9 +12,9 @@ use crate::dial::Endpoint;
 
 /// How long other members are preferred after a failed call.
 pub(super) const SUSPECT_TIME: Duration = Duration::from_secs(2);
-/// Time without any response to calls after which other members are preferred. A machine that loses its power or
-/// its network closes no connection, and keepalives notice that only after many seconds.
-const SILENCE_MAX: Duration = Duration::from_millis(500);
+/// Time without any response to calls after which new calls prefer other members. Unlike a [verdict](super::verdict), that
+/// moves no work: the member may be busy with these very calls.
+const RESPONSE_TIME_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(in crate::etcd) struct Member {
@@ -33,7 +33,7 @@ pub(super) struct State {
     pub(super) failure: Option<Box<str>>,
     pub(super) suspect_until: Option<Instant>,
     /// Start of the first call after the last response.
-    silent_since: Option<Instant>,
+    unanswered_since: Option<Instant>,
     /// A learner only serves serializable reads.
     pub(super) learner: bool,
     pub(super) progress: Option<bool>,
@@ -70,20 +70,25 @@ impl Member {
 
     /// Counts a call until the result is dropped.
     pub(in crate::etcd) fn call(&self) -> InFlight<'_> {
-        self.state.lock().silent_since.get_or_insert_with(Instant::now);
+        self.state.lock().unanswered_since.get_or_insert_with(Instant::now);
         self.calls.fetch_add(1, Ordering::Relaxed);
         InFlight(&self.calls)
     }
 
     /// Notes that the member has responded to any call.
     pub(in crate::etcd) fn responded(&self) {
-        self.state.lock().silent_since = None;
+        self.state.lock().unanswered_since = None;
     }
 
     /// Counts a stream until the result is dropped.
     pub(in crate::etcd) fn stream(&self) -> InFlight<'_> {
         self.streams.fetch_add(1, Ordering::Relaxed);
         InFlight(&self.streams)
+    }
+
+    /// Whether any call or stream waits for it.
+    pub(super) fn has_work(&self) -> bool {
+        self.calls.load(Ordering::Relaxed) + self.streams.load(Ordering::Relaxed) > 0
     }
 
     pub(super) fn address(&self) -> &Endpoint {
@@ -114,10 +119,10 @@ impl Member {
         self.state.lock().progress
     }
 
-    /// For how long it has not responded, beyond [`SILENCE_MAX`].
+    /// For how long it has not responded, beyond [`RESPONSE_TIME_MAX`].
     pub(super) fn overdue(&self) -> Duration {
-        let silence = self.state.lock().silent_since.map(|since| since.elapsed());
-        silence.unwrap_or_default().saturating_sub(SILENCE_MAX)
+        let waited = self.state.lock().unanswered_since.map(|since| since.elapsed());
+        waited.unwrap_or_default().saturating_sub(RESPONSE_TIME_MAX)
     }
 
     pub(super) fn is_suspect(&self) -> bool {
@@ -126,8 +131,7 @@ impl Member {
             state.suspect_until = None;
         }
 
-        let is_lagging = state.session.as_ref().is_some_and(|session| session.lag.is_lagging());
-        state.learner || is_lagging || state.suspect_until.is_some()
+        state.learner || state.suspect_until.is_some()
     }
 
     pub(super) fn suspect(&self) {

@@ -4,21 +4,21 @@
 //!   Pool -- Member -- Session   one HTTP/2 connection, shared by all calls and streams to the member
 //!     |        |      '- CallStream   small calls on one gRPC stream, if the member offers it
 //!     |        '- connector     background task that connects and reconnects
-//!     |               '- lag    compares the member's revision with that of the cluster
+//!     |               '- verdict   whether the member is fit, lagging or silent
 //!     |- LeaderChecks           end the wait for a leader that was replaced
 //!     |- continuity             rejects members with another history
 //!     |    '- first_history     which history a new client starts with
-//!     '- changed                wakes calls that wait for a connection
+//!     '- changed                wakes calls that wait for a connection, or for a fitter member
 //! ```
 
 mod call_stream;
 mod connector;
 mod continuity;
 mod first_history;
-mod lag;
 mod member;
 mod pool;
 mod session;
+mod verdict;
 
 use std::sync::Arc;
 

@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout_at};
 use super::continuity::Continuity;
 use super::member::{FailedAttempts, Member};
 use super::session::{Session, SessionOptions};
+use super::verdict::Verdict;
 use crate::dial::{
     ConfigError, Connector, DialError, Driver, Endpoint, MemberTls, Transport, dial, http2_handshake,
 };
@@ -36,7 +37,7 @@ pub(in crate::etcd) struct Pool {
     /// Replaces sockets and TLS.
     pub(in crate::etcd) connector: Option<Arc<dyn Connector>>,
     pub(super) session_options: SessionOptions,
-    /// Incremented when a connection attempt or a connection ends.
+    /// Incremented when a connection attempt or a connection ends, and with verdicts.
     pub(super) changed: watch::Sender<u64>,
     /// Highest revision that any member has reported.
     revision: AtomicI64,
@@ -189,11 +190,36 @@ impl Pool {
                 let needs_heartbeats = purpose == Purpose::Call && is_leader && count <= SMALL_CLUSTER;
 
                 // During an election the others fail or wait too, but the lost leader was silent first.
-                let rank = (member.overdue(), member.is_suspect(), forwards, load, needs_heartbeats);
+                let rank = (
+                    session.verdict(),
+                    member.overdue(),
+                    member.is_suspect(),
+                    forwards,
+                    load,
+                    needs_heartbeats,
+                );
                 Some((rank, session))
             })
             .min_by_key(|(rank, _)| *rank)
             .map(|(_, session)| session)
+    }
+
+    /// Completes when work on this member should move: it is unfit, and one that was not `tried` is fit.
+    pub(in crate::etcd) async fn should_leave(&self, member: usize, tried: TriedMembers) -> Reason {
+        let mut changed = self.changed.subscribe();
+        loop {
+            // The work of a closed connection fails by itself.
+            let verdict = self.members[member].session().map_or(Verdict::Fit, |session| session.verdict());
+            let has_better = || {
+                self.connected(Purpose::Call, tried)
+                    .is_some_and(|other| other.verdict() == Verdict::Fit && !self.member(&other).is_suspect())
+            };
+            if verdict != Verdict::Fit && has_better() {
+                let state = if verdict == Verdict::Silent { "silent" } else { "lagging" };
+                return Reason::Unavailable(format!("the etcd member is {state}").into());
+            }
+            changed.changed().await.expect("`self` has the sender");
+        }
     }
 
     /// The address of each member, and its session if it is connected.

@@ -2,6 +2,7 @@
 
 use super::call_stream::CallStream;
 use super::pool::{Pool, Purpose, TriedMembers};
+use super::verdict::Verdict;
 use crate::dial::Transport;
 use crate::etcd::client::Options;
 use http::Uri;
@@ -18,7 +19,6 @@ use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Options of sessions and connections.
@@ -56,7 +56,8 @@ pub(in crate::etcd) struct Session {
     pub(in crate::etcd) calls: Arc<CallStream>,
     /// Whether the member's progress notifications are reliable.
     pub(in crate::etcd) progress: bool,
-    pub(super) lag: LagStatus,
+    pub(super) transport: Transport,
+    pub(super) verdict: Mutex<Verdict>,
     leader_checks: LeaderChecks,
 }
 
@@ -87,14 +88,14 @@ impl Session {
             history: HistoryClient::with_origin(transport.clone(), origin.clone()),
             calls: Arc::default(),
             progress,
-            lag: LagStatus::none(),
+            transport: transport.clone(),
+            verdict: Mutex::new(Verdict::Fit),
             leader_checks: LeaderChecks::default(),
         })
     }
 
-    /// Waits until the member lags behind the others.
-    pub(in crate::etcd) async fn lagging(&self) {
-        self.lag.wait_until_lagging().await;
+    pub(super) fn verdict(&self) -> Verdict {
+        *self.verdict.lock()
     }
 
     /// Index of the member, for [`TriedMembers`](super::TriedMembers).
@@ -106,35 +107,6 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         self.calls.close();
-    }
-}
-
-/// Whether a member lags behind the others.
-#[derive(Debug)]
-pub(super) struct LagStatus(watch::Sender<bool>);
-
-impl LagStatus {
-    fn none() -> LagStatus {
-        LagStatus(watch::Sender::new(false))
-    }
-
-    pub(super) fn is_lagging(&self) -> bool {
-        *self.0.borrow()
-    }
-
-    /// Sets the status. Returns whether it changed.
-    pub(super) fn set(&self, is_lagging: bool) -> bool {
-        self.0.send_if_modified(|was_lagging| std::mem::replace(was_lagging, is_lagging) != is_lagging)
-    }
-
-    /// Waits until the member begins to lag. One that lags already was chosen because no other was better.
-    async fn wait_until_lagging(&self) {
-        let mut status = self.0.subscribe();
-        while status.changed().await.is_ok() {
-            if *status.borrow() {
-                return;
-            }
-        }
     }
 }
 

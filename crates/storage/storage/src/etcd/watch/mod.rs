@@ -34,7 +34,7 @@ use self::state::WatchKey;
 use super::call::{Attempts, closed, stream_request};
 use super::call_error::{CallError, Effect};
 use super::client::{Options, Tasks};
-use super::connection::{Pool, Purpose, Session};
+use super::connection::{Pool, Purpose, Session, TriedMembers};
 use super::request_queue::RequestStream;
 use crate::{Error, Reason, Result, WatchRequest, WatchStream, WatchUpdate};
 
@@ -216,7 +216,7 @@ async fn serve(stream: Arc<GrpcStream>, session: Arc<Session>, pool: Arc<Pool>) 
             let _ = stream.0.failure.set(failed);
             stream.0.end(&reason);
         }
-        () = session.lagging() => stream.0.end(&Reason::Unavailable("the etcd member is lagging".into())),
+        reason = pool.should_leave(session.member(), TriedMembers::default()) => stream.0.end(&reason),
         () = stream.0.unused.notified() => {}
     }
 }

@@ -1,0 +1,124 @@
+//! The verdict about a connected member, and the task that reaches it. Calls choose their member by it, and all work that
+//! can be repeated leaves an unfit member at once: reads, scans and watches.
+//!
+//! No guarantee depends on a verdict. A wrong one only moves work that could have stayed.
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::pin::pin;
+use std::time::Duration;
+
+use pintle_retry::next_tick;
+use pintle_wire::etcdserverpb::StatusRequest;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::pool::Pool;
+use super::session::Session;
+
+/// Time after which a quiet member with open calls or watches is asked for its status.
+const QUIET_MAX: Duration = Duration::from_millis(250);
+/// Time in which a member that was asked must send any byte. It need not be the response, which may wait behind a large one.
+const SILENCE_MAX: Duration = Duration::from_millis(500);
+/// Number of comparisons of revisions within the lag timeout.
+const CHECKS_PER_TIMEOUT: u32 = 3;
+
+/// How fit a member is for work, from the best to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Verdict {
+    Fit,
+    /// It responds, but no longer applies new entries, for example because its disk hangs.
+    Lagging,
+    /// It sends nothing. A frozen process, or a machine without power or network, closes no connection, and keepalives notice
+    /// that only after many seconds.
+    Silent,
+}
+
+/// Judges the member of a session for as long as that lasts. Also notes the leader.
+pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
+    let member = pool.member(session);
+    let interval = pool.session_options.lag_timeout / CHECKS_PER_TIMEOUT;
+    let mut lag = Lag::new();
+    loop {
+        let reads = session.transport.reads();
+        // With one endpoint, work has nowhere to go, so an idle client need not wake up that often.
+        if pool.members.len() > 1 {
+            sleep(QUIET_MAX.min(interval)).await;
+        } else {
+            next_tick(interval).await;
+        }
+
+        let is_lag_due = lag.compared.elapsed() >= interval;
+        let is_quiet = member.has_work() && session.transport.reads() == reads;
+        if !is_lag_due && !is_quiet && session.verdict() != Verdict::Silent {
+            continue;
+        }
+
+        let reads = session.transport.reads();
+        let mut maintenance = session.maintenance.clone();
+        let mut status = pin!(timeout(interval.max(SILENCE_MAX), maintenance.status(StatusRequest {})));
+        let response = match timeout(SILENCE_MAX, &mut status).await {
+            Ok(response) => response,
+            Err(_) if session.transport.reads() == reads => {
+                publish(pool, session, Verdict::Silent);
+                status.await
+            }
+            Err(_) => status.await,
+        };
+
+        if let Ok(Ok(status)) = &response {
+            pool.note_leader(status.get_ref().leader);
+            lag.applied =
+                lag.applied.max(status.get_ref().header.as_ref().map_or(0, |header| header.revision));
+        }
+        if is_lag_due {
+            lag.compare(pool);
+            if response.is_ok() {
+                // A member whose calls were overdue gets no further ones by which it could show that it is back.
+                member.responded();
+            }
+        }
+
+        let verdict = match (session.transport.reads() == reads, lag.is_lagging) {
+            (true, _) => Verdict::Silent,
+            (false, true) => Verdict::Lagging,
+            (false, false) => Verdict::Fit,
+        };
+        publish(pool, session, verdict);
+    }
+}
+
+fn publish(pool: &Pool, session: &Session, verdict: Verdict) {
+    let previous = std::mem::replace(&mut *session.verdict.lock(), verdict);
+    let endpoint = pool.member(session).address();
+    match verdict {
+        Verdict::Fit if previous == verdict => return,
+        _ if previous == verdict => {}
+        Verdict::Fit => tracing::info!(%endpoint, "etcd member is fit again"),
+        Verdict::Lagging => tracing::warn!(%endpoint, "etcd member is lagging; preferring the others"),
+        Verdict::Silent => tracing::warn!(%endpoint, "etcd member is silent; preferring the others"),
+    }
+    // Also for an unchanged bad verdict, because another member may have become usable since.
+    pool.changed.send_modify(|count| *count += 1);
+}
+
+/// Compares the revision of a member with that of the cluster one lag timeout ago.
+struct Lag {
+    applied: i64,
+    /// Oldest first.
+    cluster_revisions: VecDeque<i64>,
+    compared: Instant,
+    is_lagging: bool,
+}
+
+impl Lag {
+    fn new() -> Lag {
+        let cluster_revisions = VecDeque::from(vec![0; CHECKS_PER_TIMEOUT as usize]);
+        Lag { applied: 0, cluster_revisions, compared: Instant::now(), is_lagging: false }
+    }
+
+    fn compare(&mut self, pool: &Pool) {
+        self.cluster_revisions.push_back(pool.note_revision(self.applied));
+        self.is_lagging = self.cluster_revisions.pop_front().is_some_and(|oldest| self.applied < oldest);
+        self.compared = Instant::now();
+    }
+}
