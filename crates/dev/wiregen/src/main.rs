@@ -1,5 +1,6 @@
 //! Generates the messages and services of `proto/` into the directory in its argument, for `cargo xtask wire`.
 
+use regex::Regex;
 use std::error::Error;
 use std::fmt::Write;
 use std::path::Path;
@@ -52,6 +53,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     for entry in fs::read_dir(out)? {
         let path = entry?.path();
+        fs::write(&path, without_async_trait(&fs::read_to_string(&path)?))?;
 
         let mut rustfmt = Command::new("rustfmt");
         rustfmt.args(["--edition", "2024", "--config-path", "rustfmt.toml"]).arg(&path);
@@ -60,4 +62,13 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     Ok(())
+}
+
+/// Turns the methods of the services into plain `async` ones. With the lifetime bounds that `async_trait` adds, the compiler
+/// proves again for many methods that the whole member is `Sync`, which takes a fifth of the time to build its crate.
+fn without_async_trait(code: &str) -> String {
+    // The methods of clients are public, and have a body.
+    let method = Regex::new(r"(?m)^( *)async (fn \w+\([^;]*?\)) -> ([^;]*);").expect("the pattern is valid");
+    let code = method.replace_all(code, "$1$2 -> impl Future<Output = $3> + std::marker::Send;");
+    code.replace("#[async_trait]\n", "")
 }

@@ -16,11 +16,10 @@ use pintle_wire::pintle::tenants::tenants_server::Tenants;
 use pintle_wire::pintle::tenants::{ChangeRequest, ChangeResponse, GetRequest, GetResponse, change_request};
 use std::sync::Arc;
 use tonic::metadata::MetadataValue;
-use tonic::{Request, Response, Status, async_trait};
+use tonic::{Request, Response, Status};
 
 type Reply<T> = Result<Response<T>, Status>;
 
-#[async_trait]
 impl Auth for Service {
     async fn auth_enable(&self, request: Request<pb::AuthEnableRequest>) -> Reply<pb::AuthEnableResponse> {
         let header = self.apply(request, |_| Change::Enabled(true)).await?;
@@ -175,7 +174,6 @@ impl Auth for Service {
     }
 }
 
-#[async_trait]
 impl Tenants for Service {
     async fn get(&self, request: Request<GetRequest>) -> Reply<GetResponse> {
         let state = self.read_as_root(request).await?.state().clone();

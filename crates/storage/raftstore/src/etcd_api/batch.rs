@@ -19,7 +19,7 @@ use prost::Message;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tonic::{Code, Request, Response, Status, Streaming, async_trait};
+use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::Instrument;
 
 /// Maximum size of a request in bytes. It is decoded before it is charged to the memory budget.
@@ -31,7 +31,6 @@ const CALLS_MAX: usize = 1024;
 const TXN: GrpcMethod = GrpcMethod { service: "etcdserverpb.KV", name: "Txn", kind: "unary" };
 const RANGE: GrpcMethod = GrpcMethod { service: "etcdserverpb.KV", name: "Range", kind: "unary" };
 
-#[async_trait]
 impl Batch for Service {
     type CallsStream = BoxStream<'static, Result<CallResponse, Status>>;
 

@@ -10,9 +10,8 @@ use pintle_wire::etcdserverpb::{
     MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest,
     MemberUpdateResponse, ResponseHeader,
 };
-use tonic::{Request, Response, Status, async_trait};
+use tonic::{Request, Response, Status};
 
-#[async_trait]
 impl Cluster for Service {
     async fn member_add(
         &self,

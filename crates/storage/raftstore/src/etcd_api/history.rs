@@ -4,9 +4,8 @@ use super::Service;
 use super::interceptor::Needs;
 use pintle_wire::pintle::history::history_server::History;
 use pintle_wire::pintle::history::{ReadRequest, ReadResponse};
-use tonic::{Request, Response, Status, async_trait};
+use tonic::{Request, Response, Status};
 
-#[async_trait]
 impl History for Service {
     /// As a snapshot does, the files have the keys of all tenants, and the hashes of passwords.
     async fn read(&self, request: Request<ReadRequest>) -> Result<Response<ReadResponse>, Status> {

@@ -15,12 +15,11 @@ use pintle_wire::etcdserverpb::{
 use pintle_wire::pintle::scan::scan_server::Scan;
 use pintle_wire::pintle::scan::{ScanRequest, ScanResponse};
 use prost::Message;
-use tonic::{Request, Response, Status, async_trait};
+use tonic::{Request, Response, Status};
 
 /// Copies of a chunk that a stream keeps at once: as read, and encoded.
 const CHUNK_COPIES: usize = 2;
 
-#[async_trait]
 impl Kv for Service {
     type RangeStreamStream = BoxStream<'static, Result<RangeStreamResponse, Status>>;
 
@@ -125,7 +124,6 @@ fn charged_chunk(chunk: RangeResponse, memory: Option<&CallMemory>) -> Result<Ra
     Ok(RangeStreamResponse { range_response: Some(chunk) })
 }
 
-#[async_trait]
 impl Scan for Service {
     type ScanStream = BoxStream<'static, Result<ScanResponse, Status>>;
 

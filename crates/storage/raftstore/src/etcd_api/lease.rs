@@ -14,12 +14,11 @@ use pintle_wire::etcdserverpb::{
     LeaseTimeToLiveResponse,
 };
 use std::sync::Arc;
-use tonic::{Request, Response, Status, Streaming, async_trait};
+use tonic::{Request, Response, Status, Streaming};
 
 /// Keep-alives of one stream processed concurrently. Responses are sent in order.
 const CONCURRENT_MAX: usize = 64;
 
-#[async_trait]
 impl Lease for Service {
     type LeaseKeepAliveStream = BoxStream<'static, Result<LeaseKeepAliveResponse, Status>>;
 

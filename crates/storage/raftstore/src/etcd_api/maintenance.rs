@@ -23,12 +23,11 @@ use pintle_wire::grpc::health::{HealthCheckRequest, HealthCheckResponse};
 use pintle_wire::pintle::batch;
 use std::sync::Arc;
 use tonic::metadata::MetadataValue;
-use tonic::{Request, Response, Status, async_trait};
+use tonic::{Request, Response, Status};
 
 /// Storage version reported to clients, as etcd numbers its own.
 const STORAGE_VERSION: &str = "3.6.0";
 
-#[async_trait]
 impl Maintenance for Service {
     type SnapshotStream = BoxStream<'static, Result<SnapshotResponse, Status>>;
 
@@ -253,7 +252,6 @@ fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-#[async_trait]
 impl Health for Service {
     type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
 

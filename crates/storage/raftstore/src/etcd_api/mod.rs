@@ -39,7 +39,7 @@ use std::time::Duration;
 use tonic::service::Routes;
 
 /// Metadata of a `Defragment` request that also asks to remove the earlier log and snapshots. The response repeats it,
-/// because etcd and earlier releases ignore it.
+/// because etcd ignores it.
 pub const PURGE_LOG: &str = "pintle-purge-log";
 /// Metadata of a `Defragment` request that also asks to delete the member's history. The response has it with the value
 /// `true` then. The value is `false` if only the log was purged, and the history still has old values.

@@ -13,7 +13,7 @@ use pintle_wire::pintle::raft::Vote;
 use std::sync::Arc;
 use tonic::metadata::MetadataMap;
 use tonic::service::Routes;
-use tonic::{Request, Response, Status, Streaming, async_trait};
+use tonic::{Request, Response, Status, Streaming};
 
 /// Returns the services to serve on the peer URLs.
 pub fn routes(node: Node) -> Routes {
@@ -104,7 +104,6 @@ fn respond<T>(result: Result<T, PeerError>) -> Result<Response<T>, Status> {
     result.map(Response::new).map_err(status::status)
 }
 
-#[async_trait]
 impl Peer for PeerService {
     type AppendStream = BoxStream<'static, Result<wire::AppendResponse, Status>>;
     type ReadIndexStream = BoxStream<'static, Result<wire::ReadIndexResponse, Status>>;

@@ -301,7 +301,6 @@ fn unscripted<A>() -> Result<Response<A>, Status> {
     Err(Status::unimplemented("not in the script"))
 }
 
-#[tonic::async_trait]
 impl Kv for Member {
     type RangeStreamStream = ReceiverStream<Result<wire::RangeStreamResponse, Status>>;
 
@@ -348,7 +347,6 @@ impl Kv for Member {
     }
 }
 
-#[tonic::async_trait]
 impl Watch for Member {
     type WatchStream = ReceiverStream<Result<wire::WatchResponse, Status>>;
 
@@ -360,7 +358,6 @@ impl Watch for Member {
     }
 }
 
-#[tonic::async_trait]
 impl Batch for Member {
     type CallsStream = ReceiverStream<Result<CallResponse, Status>>;
 
@@ -372,7 +369,6 @@ impl Batch for Member {
     }
 }
 
-#[tonic::async_trait]
 impl Lease for Member {
     type LeaseKeepAliveStream = ReceiverStream<Result<wire::LeaseKeepAliveResponse, Status>>;
 
@@ -412,7 +408,6 @@ impl Lease for Member {
     }
 }
 
-#[tonic::async_trait]
 impl Maintenance for Member {
     type SnapshotStream = ReceiverStream<Result<wire::SnapshotResponse, Status>>;
 

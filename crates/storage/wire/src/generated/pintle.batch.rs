@@ -158,17 +158,17 @@ pub mod batch_server {
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with BatchServer.
-    #[async_trait]
     pub trait Batch: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Calls method.
         type CallsStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::CallResponse, tonic::Status>,
             > + std::marker::Send
             + 'static;
-        async fn calls(
+        fn calls(
             &self,
             request: tonic::Request<tonic::Streaming<super::CallRequest>>,
-        ) -> std::result::Result<tonic::Response<Self::CallsStream>, tonic::Status>;
+        ) -> impl Future<Output = std::result::Result<tonic::Response<Self::CallsStream>, tonic::Status>>
+        + std::marker::Send;
     }
     #[derive(Debug)]
     pub struct BatchServer<T> {

@@ -140,12 +140,12 @@ pub mod history_server {
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with HistoryServer.
-    #[async_trait]
     pub trait History: std::marker::Send + std::marker::Sync + 'static {
-        async fn read(
+        fn read(
             &self,
             request: tonic::Request<super::ReadRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status>;
+        ) -> impl Future<Output = std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status>>
+        + std::marker::Send;
     }
     #[derive(Debug)]
     pub struct HistoryServer<T> {

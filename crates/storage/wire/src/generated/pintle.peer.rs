@@ -591,74 +591,97 @@ pub mod peer_server {
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with PeerServer.
-    #[async_trait]
     pub trait Peer: std::marker::Send + std::marker::Sync + 'static {
-        async fn introduce(
+        fn introduce(
             &self,
             request: tonic::Request<super::IntroduceRequest>,
-        ) -> std::result::Result<tonic::Response<super::IntroduceResponse>, tonic::Status>;
-        async fn members(
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::IntroduceResponse>, tonic::Status>,
+        > + std::marker::Send;
+        fn members(
             &self,
             request: tonic::Request<super::MembersRequest>,
-        ) -> std::result::Result<tonic::Response<super::MembersResponse>, tonic::Status>;
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::MembersResponse>, tonic::Status>,
+        > + std::marker::Send;
         /// Server streaming response type for the Append method.
         type AppendStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::AppendResponse, tonic::Status>,
             > + std::marker::Send
             + 'static;
-        async fn append(
+        fn append(
             &self,
             request: tonic::Request<tonic::Streaming<super::AppendRequest>>,
-        ) -> std::result::Result<tonic::Response<Self::AppendStream>, tonic::Status>;
-        async fn vote(
+        ) -> impl Future<Output = std::result::Result<tonic::Response<Self::AppendStream>, tonic::Status>>
+        + std::marker::Send;
+        fn vote(
             &self,
             request: tonic::Request<super::VoteRequest>,
-        ) -> std::result::Result<tonic::Response<super::VoteResponse>, tonic::Status>;
-        async fn transfer_leader(
+        ) -> impl Future<Output = std::result::Result<tonic::Response<super::VoteResponse>, tonic::Status>>
+        + std::marker::Send;
+        fn transfer_leader(
             &self,
             request: tonic::Request<super::TransferLeaderRequest>,
-        ) -> std::result::Result<tonic::Response<super::TransferLeaderResponse>, tonic::Status>;
-        async fn install_snapshot(
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::TransferLeaderResponse>, tonic::Status>,
+        > + std::marker::Send;
+        fn install_snapshot(
             &self,
             request: tonic::Request<tonic::Streaming<super::InstallSnapshotRequest>>,
-        ) -> std::result::Result<tonic::Response<super::InstallSnapshotResponse>, tonic::Status>;
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::InstallSnapshotResponse>, tonic::Status>,
+        > + std::marker::Send;
         /// Server streaming response type for the ReadIndex method.
         type ReadIndexStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::ReadIndexResponse, tonic::Status>,
             > + std::marker::Send
             + 'static;
-        async fn read_index(
+        fn read_index(
             &self,
             request: tonic::Request<tonic::Streaming<super::ReadIndexRequest>>,
-        ) -> std::result::Result<tonic::Response<Self::ReadIndexStream>, tonic::Status>;
-        async fn propose(
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<Self::ReadIndexStream>, tonic::Status>,
+        > + std::marker::Send;
+        fn propose(
             &self,
             request: tonic::Request<super::ProposeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ProposeResponse>, tonic::Status>;
-        async fn change_membership(
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::ProposeResponse>, tonic::Status>,
+        > + std::marker::Send;
+        fn change_membership(
             &self,
             request: tonic::Request<super::ChangeMembershipRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeMembershipResponse>, tonic::Status>;
-        async fn keep_alive(
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::ChangeMembershipResponse>, tonic::Status>,
+        > + std::marker::Send;
+        fn keep_alive(
             &self,
             request: tonic::Request<super::KeepAliveRequest>,
-        ) -> std::result::Result<tonic::Response<super::KeepAliveResponse>, tonic::Status>;
-        async fn time_to_live(
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::KeepAliveResponse>, tonic::Status>,
+        > + std::marker::Send;
+        fn time_to_live(
             &self,
             request: tonic::Request<super::TimeToLiveRequest>,
-        ) -> std::result::Result<tonic::Response<super::TimeToLiveResponse>, tonic::Status>;
-        async fn lead(
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::TimeToLiveResponse>, tonic::Status>,
+        > + std::marker::Send;
+        fn lead(
             &self,
             request: tonic::Request<super::LeadRequest>,
-        ) -> std::result::Result<tonic::Response<super::LeadResponse>, tonic::Status>;
-        async fn hash(
+        ) -> impl Future<Output = std::result::Result<tonic::Response<super::LeadResponse>, tonic::Status>>
+        + std::marker::Send;
+        fn hash(
             &self,
             request: tonic::Request<super::HashRequest>,
-        ) -> std::result::Result<tonic::Response<super::HashResponse>, tonic::Status>;
-        async fn read_history(
+        ) -> impl Future<Output = std::result::Result<tonic::Response<super::HashResponse>, tonic::Status>>
+        + std::marker::Send;
+        fn read_history(
             &self,
             request: tonic::Request<super::super::history::ReadRequest>,
-        ) -> std::result::Result<tonic::Response<super::super::history::ReadResponse>, tonic::Status>;
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::super::history::ReadResponse>, tonic::Status>,
+        > + std::marker::Send;
     }
     #[derive(Debug)]
     pub struct PeerServer<T> {

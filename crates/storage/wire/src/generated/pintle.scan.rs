@@ -119,17 +119,17 @@ pub mod scan_server {
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ScanServer.
-    #[async_trait]
     pub trait Scan: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Scan method.
         type ScanStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::ScanResponse, tonic::Status>,
             > + std::marker::Send
             + 'static;
-        async fn scan(
+        fn scan(
             &self,
             request: tonic::Request<super::ScanRequest>,
-        ) -> std::result::Result<tonic::Response<Self::ScanStream>, tonic::Status>;
+        ) -> impl Future<Output = std::result::Result<tonic::Response<Self::ScanStream>, tonic::Status>>
+        + std::marker::Send;
     }
     #[derive(Debug)]
     pub struct ScanServer<T> {

@@ -189,16 +189,18 @@ pub mod tenants_server {
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with TenantsServer.
-    #[async_trait]
     pub trait Tenants: std::marker::Send + std::marker::Sync + 'static {
-        async fn get(
+        fn get(
             &self,
             request: tonic::Request<super::GetRequest>,
-        ) -> std::result::Result<tonic::Response<super::GetResponse>, tonic::Status>;
-        async fn change(
+        ) -> impl Future<Output = std::result::Result<tonic::Response<super::GetResponse>, tonic::Status>>
+        + std::marker::Send;
+        fn change(
             &self,
             request: tonic::Request<super::ChangeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeResponse>, tonic::Status>;
+        ) -> impl Future<
+            Output = std::result::Result<tonic::Response<super::ChangeResponse>, tonic::Status>,
+        > + std::marker::Send;
     }
     #[derive(Debug)]
     pub struct TenantsServer<T> {

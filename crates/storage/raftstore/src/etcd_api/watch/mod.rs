@@ -16,10 +16,9 @@ use pintle_wire::mvccpb;
 use pintle_wire::mvccpb::event::EventType;
 use prost::Message;
 use std::sync::Arc;
-use tonic::{Request, Response, Status, Streaming, async_trait};
+use tonic::{Request, Response, Status, Streaming};
 use watch_stream::ServerWatchStream;
 
-#[async_trait]
 impl Watch for Service {
     type WatchStream = BoxStream<'static, Result<WatchResponse, Status>>;
 
