@@ -5,6 +5,7 @@ use crate::request::{Host, report};
 use crate::source::{Source, archive_failure};
 use crate::stored::Decoder;
 use crate::viewer::Action;
+use futures_util::future::BoxFuture;
 use pintle_archive::{Archive, Damage, Reader, Span, Timestamp};
 use pintle_context::Query;
 use pintle_meta::{Status, Value};
@@ -63,25 +64,34 @@ impl ArchivedHistory {
     }
 }
 
-#[async_trait::async_trait]
 impl Host for ArchivedHistory {
     fn cluster_of(&self, _prefix: &str, _is_served: bool) -> ClusterIndex {
         ClusterIndex::MAIN
     }
 
-    async fn open(&self, _: ClusterIndex) -> Result<Source<'_>, Status> {
-        Ok(Source::of_archive(&self.decoder.storage_prefix, Arc::clone(&self.reader)))
+    fn open(&self, _: ClusterIndex) -> BoxFuture<'_, Result<Source<'_>, Status>> {
+        Box::pin(
+            async move { Ok(Source::of_archive(&self.decoder.storage_prefix, Arc::clone(&self.reader))) },
+        )
     }
 
-    async fn first_allowed(&self, _: Action<'_>, _: ClusterIndex) -> Result<Option<u64>, Status> {
-        Ok(Some(0))
+    fn first_allowed<'a>(
+        &'a self,
+        _: Action<'a>,
+        _: ClusterIndex,
+    ) -> BoxFuture<'a, Result<Option<u64>, Status>> {
+        Box::pin(async move { Ok(Some(0)) })
     }
 
     fn reserve(&self, _bytes: usize) -> Result<(), Status> {
         Ok(())
     }
 
-    async fn in_served_version(&self, _: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-        Ok(object)
+    fn in_served_version<'a>(
+        &'a self,
+        _: &'a ResourceEndpoint,
+        object: Value,
+    ) -> BoxFuture<'a, Result<Value, Status>> {
+        Box::pin(async move { Ok(object) })
     }
 }

@@ -33,6 +33,6 @@ pub use authors::AuthorLog;
 pub use marks::Marks;
 pub use objects::{Objects, Unreadable};
 pub use request::{Host, report};
-pub use source::{NoArchive, Recent, Source, is_archive_failure, storage_failure};
+pub use source::{NoArchive, Recent, Source, storage_failure};
 pub use stored::{Decoder, ObjectKey};
 pub use viewer::Action;

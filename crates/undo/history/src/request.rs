@@ -16,6 +16,7 @@ use crate::objects::{Location, Objects};
 use crate::source::Source;
 use crate::viewer::{Action, Viewer};
 use crate::{changes, deleted};
+use futures_util::future::BoxFuture;
 use pintle_archive::{Record, Timestamp};
 use pintle_context::{Query, mask_secret};
 use pintle_meta::value::to_json;
@@ -30,7 +31,9 @@ use std::ops::ControlFlow;
 pub(crate) const PAGE_BYTES: usize = 16 << 20;
 
 /// What a request needs from the program that runs it.
-#[async_trait::async_trait]
+///
+/// The futures are boxed by hand. With the lifetime bounds that `async_trait` adds, the compiler proves again for each method
+/// that the whole server is `Sync`, which doubles the time to build its crate.
 pub trait Host: Send + Sync {
     /// The storage cluster of the resource with this prefix.
     fn cluster_of(&self, prefix: &str, is_served: bool) -> ClusterIndex;
@@ -39,13 +42,17 @@ pub trait Host: Send + Sync {
     ///
     /// # Errors
     /// Those of storage.
-    async fn open(&self, cluster: ClusterIndex) -> Result<Source<'_>, Status>;
+    fn open(&self, cluster: ClusterIndex) -> BoxFuture<'_, Result<Source<'_>, Status>>;
 
     /// The first revision of a cluster from which the caller may read something; `None` if there is none.
     ///
     /// # Errors
     /// Those of storage.
-    async fn first_allowed(&self, action: Action<'_>, cluster: ClusterIndex) -> Result<Option<u64>, Status>;
+    fn first_allowed<'a>(
+        &'a self,
+        action: Action<'a>,
+        cluster: ClusterIndex,
+    ) -> BoxFuture<'a, Result<Option<u64>, Status>>;
 
     /// Reserves the memory to decode stored values of this size.
     ///
@@ -57,7 +64,11 @@ pub trait Host: Send + Sync {
     ///
     /// # Errors
     /// 429 if there is no memory for the conversion.
-    async fn in_served_version(&self, endpoint: &ResourceEndpoint, object: Value) -> Result<Value, Status>;
+    fn in_served_version<'a>(
+        &'a self,
+        endpoint: &'a ResourceEndpoint,
+        object: Value,
+    ) -> BoxFuture<'a, Result<Value, Status>>;
 }
 
 pub(crate) struct HistoryRequest<'a> {

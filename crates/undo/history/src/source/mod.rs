@@ -21,7 +21,6 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-const UNREADABLE: &str = "the archive can't be read";
 const NO_HISTORY: &str =
     "Storage has compacted them. No member has a history of them (see --history-retention)";
 
@@ -343,10 +342,5 @@ pub(crate) fn archive_failure(error: Error) -> Status {
         other => other.to_string(),
     };
     let problem = text.lines().next().unwrap_or_default();
-    Status::service_unavailable(format!("{UNREADABLE}: {problem}"))
-}
-
-/// Whether a request has failed over an archive, so that another archive may serve it.
-pub fn is_archive_failure(status: &Status) -> bool {
-    status.message.starts_with(UNREADABLE)
+    Status::service_unavailable(format!("the archive can't be read: {problem}"))
 }

@@ -3,12 +3,13 @@
 
 use crate::request::receive::{reserve_for_object, reserve_for_values};
 use crate::server::Server;
+use futures_util::future::BoxFuture;
 use pintle_auth::{Attributes, Authorized, Decision};
 use pintle_context::Query;
-use pintle_history::{Action, Host, Objects, Source, is_archive_failure, storage_failure};
+use pintle_history::{Action, Host, Objects, Source, storage_failure};
 use pintle_identity::User;
 use pintle_meta::value::to_json;
-use pintle_meta::{Object, Status, Value};
+use pintle_meta::{Object, Reason, Status, Value};
 use pintle_resources::{ResourceEndpoint, stored_status};
 use pintle_schema::form;
 use pintle_storage::{ClusterIndex, KeyRange, RangeRequest};
@@ -47,7 +48,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     // A damaged file of one member must not hide the copies of the others.
     let archives = *host.archives.get_mut();
     for position in 0..archives {
-        if archives > 1 && outcome.as_ref().is_err_and(is_archive_failure) {
+        if archives > 1 && outcome.as_ref().is_err_and(|status| status.reason == Reason::ServiceUnavailable) {
             host.left_out = Some(position);
             outcome = host.report(&query).await;
         }
@@ -55,7 +56,6 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     Ok(response::bytes(200, "application/json", outcome?))
 }
 
-#[async_trait::async_trait]
 impl Host for ServerHost<'_> {
     fn cluster_of(&self, prefix: &str, is_served: bool) -> ClusterIndex {
         // The cache knows where a custom resource is placed, but would register an unknown one.
@@ -65,57 +65,71 @@ impl Host for ServerHost<'_> {
         self.server.storage.clusters.index_of(prefix)
     }
 
-    async fn open(&self, cluster: ClusterIndex) -> Result<Source<'_>, Status> {
-        let source = self.server.open_history(cluster, self.left_out).await?;
-        self.archives.store(source.archive_count(), Ordering::Relaxed);
-        Ok(source)
+    fn open(&self, cluster: ClusterIndex) -> BoxFuture<'_, Result<Source<'_>, Status>> {
+        Box::pin(async move {
+            let source = self.server.open_history(cluster, self.left_out).await?;
+            self.archives.store(source.archive_count(), Ordering::Relaxed);
+            Ok(source)
+        })
     }
 
-    async fn first_allowed(&self, action: Action<'_>, cluster: ClusterIndex) -> Result<Option<u64>, Status> {
-        let Action { verb, group, version, resource, namespace, name } = action;
-        let everywhere =
-            Attributes { version, name, ..Attributes::of_resource(self.user, verb, group, resource) };
+    fn first_allowed<'a>(
+        &'a self,
+        action: Action<'a>,
+        cluster: ClusterIndex,
+    ) -> BoxFuture<'a, Result<Option<u64>, Status>> {
+        Box::pin(async move {
+            let Action { verb, group, version, resource, namespace, name } = action;
+            let everywhere =
+                Attributes { version, name, ..Attributes::of_resource(self.user, verb, group, resource) };
 
-        // First, because an authorizer may deny one namespace, and allow all others.
-        if !self.is_allowed(&Attributes { namespace, ..everywhere.clone() }).await {
-            return Ok(None);
-        }
-        if namespace.is_empty() || self.is_allowed(&everywhere).await {
-            return Ok(Some(0));
-        }
+            // First, because an authorizer may deny one namespace, and allow all others.
+            if !self.is_allowed(&Attributes { namespace, ..everywhere.clone() }).await {
+                return Ok(None);
+            }
+            if namespace.is_empty() || self.is_allowed(&everywhere).await {
+                return Ok(Some(0));
+            }
 
-        // The revisions of another cluster say nothing about the age of a namespace.
-        if self.server.storage.clusters.index_of(NAMESPACES) != cluster {
-            return Ok(None);
-        }
+            // The revisions of another cluster say nothing about the age of a namespace.
+            if self.server.storage.clusters.index_of(NAMESPACES) != cluster {
+                return Ok(None);
+            }
 
-        // After the decision, so that this is not an earlier namespace than that of the binding.
-        let key = format!("{}{NAMESPACES}/{namespace}", self.server.config.storage_prefix);
-        let request = RangeRequest::new(KeyRange::key(key)).keys_only();
-        let found =
-            self.server.storage.clusters.get(cluster).range(request).await.map_err(storage_failure)?;
-        Ok(found.kvs.first().map(|kv| kv.create_revision.get()))
+            // After the decision, so that this is not an earlier namespace than that of the binding.
+            let key = format!("{}{NAMESPACES}/{namespace}", self.server.config.storage_prefix);
+            let request = RangeRequest::new(KeyRange::key(key)).keys_only();
+            let found =
+                self.server.storage.clusters.get(cluster).range(request).await.map_err(storage_failure)?;
+            Ok(found.kvs.first().map(|kv| kv.create_revision.get()))
+        })
     }
 
     fn reserve(&self, bytes: usize) -> Result<(), Status> {
         reserve_for_values(self.head, bytes)
     }
 
-    async fn in_served_version(&self, endpoint: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-        let is_served =
-            object.group_version_kind().is_some_and(|kind| self.server.served().of_kind(&kind).is_some());
-        if is_served {
-            return Ok(object);
-        }
-
-        match self.convert(endpoint, &object).await {
-            // The client sees that the version is not served, and reports that. A lack of memory passes.
-            Err(status) if status.code != 429 => {
-                tracing::debug!(error = %status.message, "converting an object of history failed");
-                Ok(object)
+    fn in_served_version<'a>(
+        &'a self,
+        endpoint: &'a ResourceEndpoint,
+        object: Value,
+    ) -> BoxFuture<'a, Result<Value, Status>> {
+        Box::pin(async move {
+            let is_served =
+                object.group_version_kind().is_some_and(|kind| self.server.served().of_kind(&kind).is_some());
+            if is_served {
+                return Ok(object);
             }
-            converted => converted,
-        }
+
+            match self.convert(endpoint, &object).await {
+                // The client sees that the version is not served, and reports that. A lack of memory passes.
+                Err(status) if status.code != 429 => {
+                    tracing::debug!(error = %status.message, "converting an object of history failed");
+                    Ok(object)
+                }
+                converted => converted,
+            }
+        })
     }
 }
 
