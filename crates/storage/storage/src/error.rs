@@ -71,13 +71,7 @@ impl Error {
 
     /// Whether the client has no user, or its user lacks a permission. Every member would respond in the same way.
     pub fn is_denied(&self) -> bool {
-        const DENIALS: [&str; 3] = [
-            "etcdserver: permission denied",
-            "etcdserver: user name is empty",
-            "etcdserver: user name not found",
-        ];
-        // A rejected watch has the gRPC code before the text.
-        matches!(self, Error::NotApplied(Reason::Unavailable(text)) if DENIALS.iter().any(|end| text.ends_with(end)))
+        matches!(self, Error::NotApplied(Reason::Denied(_)))
     }
 
     /// Whether the request may have been applied in spite of the error.
@@ -116,6 +110,9 @@ pub enum Reason {
     /// The data of the members differs. Nothing is served.
     #[error("etcdserver: corrupt cluster")]
     Corrupt,
+    /// The client has no user, or its user lacks a permission. With the member's message.
+    #[error("{0}")]
+    Denied(Box<str>),
     /// The connection failed, with the transport's error.
     #[error("{0}")]
     Unavailable(Box<str>),

@@ -50,7 +50,7 @@ async fn connect(cluster: &Cluster, format: Format) -> Result<Connection, Failur
     cluster.connect_any().await
 }
 
-/// Only root can disable authentication again. etcd and members before 0.4.0 don't tell enough for this check.
+/// Only root can disable authentication again. etcd does not tell enough for this check.
 async fn check_root_can_log_in(connection: &mut Connection) -> Result<(), Failure> {
     let ask = async |member: &mut Connection| match member.tenants.get(GetRequest {}).await {
         Err(status) if status.code() == tonic::Code::Unimplemented => {
@@ -76,7 +76,7 @@ async fn check_root_can_log_in(connection: &mut Connection) -> Result<(), Failur
 /// Like etcdctl, it gives the user `root` its role if that is missing.
 async fn enable(connection: &mut Connection) -> Result<(), Failure> {
     match within(connection.timeout(), connection.auth.auth_enable(pb::AuthEnableRequest {})).await {
-        Err(RequestError::Response(text)) if text == "etcdserver: root user does not have root role" => {}
+        Err(RequestError::RootWithoutRole) => {}
         other => return other.map(drop).map_err(|error| connection.failure(&error)),
     }
 

@@ -209,11 +209,9 @@ impl Cluster {
         for address in &self.addresses {
             match self.connect(address).await {
                 Ok(connection) => return Ok(connection),
-                Err(RequestError::Response(text)) if text.contains("authentication failed") => {
-                    return Err(Failure::with_help(
-                        format!("{address}: {text}"),
-                        "check --user and --password",
-                    ));
+                // Every member would respond in the same way.
+                Err(error @ RequestError::WrongPassword) => {
+                    return Err(failed(with_advice(&format!("{address}: {error}"), &[error])));
                 }
                 Err(error) => {
                     lines.push(format!("can't reach {address}: {error}"));

@@ -1,4 +1,6 @@
 //! Why a request to a member has failed. Commands choose their hints by the variant, never by the text.
+//!
+//! etcd's protocol tells most errors apart only by their messages. This file is the one place where `ctl` reads them.
 
 use pintle_raftstore::node::NodeError;
 use pintle_storage::dial::{CONNECTION_HELP, error_chain};
@@ -25,6 +27,15 @@ pub(super) enum RequestError {
     /// Authentication is enabled, and the client has no user.
     #[error("etcdserver: user name is empty")]
     NoUser,
+    /// The name or the password is wrong.
+    #[error("etcdserver: authentication failed, invalid user ID or password")]
+    WrongPassword,
+    /// Authentication can't be enabled before the user `root` has its role.
+    #[error("etcdserver: root user does not have root role")]
+    RootWithoutRole,
+    /// Storage is full. Pintle's message says why.
+    #[error("{0}")]
+    NoSpace(String),
     /// The member has sent another error, or a response that the command can't accept.
     #[error("{0}")]
     Response(String),
@@ -42,7 +53,11 @@ impl RequestError {
             RequestError::NoUser => {
                 Some("set --user, or --cert and --key if the member has --client-cert-auth")
             }
-            RequestError::Timeout(_) | RequestError::Response(_) => None,
+            RequestError::WrongPassword => Some("check --user and --password"),
+            RequestError::Timeout(_)
+            | RequestError::RootWithoutRole
+            | RequestError::NoSpace(_)
+            | RequestError::Response(_) => None,
         }
     }
 }
@@ -54,10 +69,18 @@ impl From<Status> for RequestError {
             return RequestError::Connection(error_chain(cause));
         }
 
-        for error in [RequestError::Denied, RequestError::NoUser] {
+        for error in [
+            RequestError::Denied,
+            RequestError::NoUser,
+            RequestError::WrongPassword,
+            RequestError::RootWithoutRole,
+        ] {
             if status.message() == error.to_string() {
                 return error;
             }
+        }
+        if status.message().starts_with(&pintle_storage::Error::NoSpace.to_string()) {
+            return RequestError::NoSpace(status.message().to_owned());
         }
         match NodeError::from_membership_message(status.message()) {
             Some(error) => RequestError::Membership(error),

@@ -209,7 +209,19 @@ fn unavailable(status: &Status) -> Reason {
         (None, "") => status.code().description().to_owned(),
         (None, message) => message.to_owned(),
     };
-    Reason::Unavailable(text.into())
+    reason_of(&text)
+}
+
+/// Reason for a message that no other variant stands for.
+pub(super) fn reason_of(message: &str) -> Reason {
+    const DENIALS: [&str; 3] = [
+        "etcdserver: permission denied",
+        "etcdserver: user name is empty",
+        "etcdserver: user name not found",
+    ];
+    // A rejected watch has the gRPC code before the text.
+    let is_denial = DENIALS.iter().any(|end| message.ends_with(end));
+    if is_denial { Reason::Denied(message.into()) } else { Reason::Unavailable(message.into()) }
 }
 
 #[cfg(test)]
@@ -283,7 +295,7 @@ mod tests {
             (Code::Unknown, "raft proposal dropped"),
         ];
         for (code, text) in errors {
-            let error = Error::NotApplied(Reason::Unavailable(text.into()));
+            let error = Error::NotApplied(reason_of(text));
             assert_eq!(read_and_write_errors(code, text), (error.clone(), error));
         }
     }

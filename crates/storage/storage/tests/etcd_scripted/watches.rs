@@ -207,7 +207,7 @@ async fn cancelled_watch_ends_with_the_reason() {
         (cancelled(1, compacted, 40), Error::Compacted { revision: Revision::new(40) }),
         (cancelled(1, "", 40), Error::Compacted { revision: Revision::new(40) }),
         (cancelled(1, "etcdserver: no leader", 0), Error::LeaderLost),
-        (cancelled(1, denied, 0), Error::NotApplied(pintle_storage::Reason::Unavailable(denied.into()))),
+        (cancelled(1, denied, 0), Error::NotApplied(pintle_storage::Reason::Denied(denied.into()))),
         (cancelled(1, "", 0), Error::LeaderLost),
     ];
     let mut fake = Fake::start();

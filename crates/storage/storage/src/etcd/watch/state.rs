@@ -2,7 +2,7 @@
 
 use super::event_queue::{EventQueue, event_bytes};
 use crate::etcd::messages::header_revision;
-use crate::{Error, Event, KeyRange, Reason, Revision};
+use crate::{Error, Event, KeyRange, Revision};
 use pintle_wire::etcdserverpb as wire;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -115,7 +115,7 @@ impl State {
         if matches!(phase, WatchPhase::Open { .. }) {
             tracing::info!(%reason, "etcd cancelled a watch; it has to be reopened");
         }
-        let error = Error::NotApplied(Reason::Unavailable(reason.as_str().into()));
+        let error = Error::NotApplied(crate::etcd::call_error::reason_of(reason));
         watch.queue.opened(Err(error.clone()));
         watch.queue.end(if error.is_denied() { error } else { Error::LeaderLost });
     }
