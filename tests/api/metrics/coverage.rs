@@ -84,9 +84,9 @@ async fn scrape_has_the_published_types_and_labels() {
         ["kubernetes_healthcheck", "kubernetes_healthchecks_total"]
     );
     assert!(scrape.types.keys().all(|name| !health.types.contains_key(name)));
-    scrape.types.extend(health.types);
-    scrape.with_help.extend(health.with_help);
-    scrape.samples.extend(health.samples);
+    scrape.0.types.extend(health.0.types);
+    scrape.0.with_help.extend(health.0.with_help);
+    scrape.0.samples.extend(health.0.samples);
 
     // These need a configuration file, audit policy, invalid stored label, timeout, or slow client.
     let conditional = [

@@ -12,7 +12,7 @@ const CALLS: &str = "apiserver_admission_webhook_request_total";
 /// Scrapes until a series that `is_selected` exists, or until none does.
 async fn until(cluster: &Cluster, exists: bool, is_selected: impl Fn(&Sample) -> bool) {
     eventually!(every = Duration::from_millis(100), {
-        let samples = Scrape::of(&cluster.server).await.samples;
+        let samples = Scrape::of(&cluster.server).await.0.samples;
         let found = samples.into_iter().find(&is_selected);
         if found.is_some() == exists {
             Ok(())

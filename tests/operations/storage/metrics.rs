@@ -7,7 +7,7 @@ use pintle_testkit::eventually;
 use pintle_testkit::process::signal;
 use pintle_testkit::published_metrics::assert_labels_are_listed;
 use pintle_tests::member::{Plan, ctl, start_single};
-use pintle_tests::{Connection, Directory, Protocol, request};
+use pintle_tests::{Connection, Directory, Protocol, Sample, request};
 use std::collections::BTreeMap;
 use std::io::read_to_string;
 use std::time::Duration;
@@ -19,12 +19,19 @@ async fn scrape(url: &str) -> Scrape {
     let reply = get(url, "/metrics").await;
     assert_eq!(reply.status, 200);
 
-    let lines = reply.text().lines().filter(|line| !line.starts_with('#') && !line.is_empty());
-    let sample = |line: &str| {
-        let (series, value) = line.rsplit_once(' ').unwrap();
-        (series.to_owned(), value.parse().unwrap())
+    let series = |sample: &Sample| {
+        let labels = Vec::from_iter(sample.labels.iter().map(|(name, value)| format!("{name}={value:?}")));
+        if labels.is_empty() {
+            sample.name.clone()
+        } else {
+            format!("{}{{{}}}", sample.name, labels.join(","))
+        }
     };
-    lines.map(sample).collect()
+    pintle_tests::Scrape::parse(reply.text())
+        .samples
+        .iter()
+        .map(|sample| (series(sample), sample.value))
+        .collect()
 }
 
 /// Sum of all series with this name whose labels contain all `labels`.

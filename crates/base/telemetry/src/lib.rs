@@ -5,7 +5,7 @@
 //! ```text
 //! metrics::counter!(..)  -->  Exporter  -->  Registry of metrics-util  -->  metrics-exporter-prometheus
 //! ```
-//! The crate does not know HTTP, or the code that it measures.
+//! [`Scrape`] reads that format again. The crate does not know HTTP, or the code that it measures.
 //!
 //! It uses the text format of metrics-exporter-prometheus, but not its recorder, which keeps each sample in memory until
 //! a periodic task sorts it into a bucket. Bucket bounds must also be printed as by Go (`1e+06`), or the dashboards for
@@ -14,6 +14,7 @@
 mod apiserver;
 mod expiry;
 mod exporter;
+mod scrape;
 mod storage;
 mod text;
 
@@ -21,4 +22,5 @@ pub use apiserver::{
     ConfigReloads, describe_metrics, histogram_buckets, metric_labels, revise_watch_metrics,
 };
 pub use exporter::{Exporter, MetricSelection, ScrapeHook};
+pub use scrape::{InvalidScrape, Sample, Scrape};
 pub use storage::Buckets;

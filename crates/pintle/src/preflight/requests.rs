@@ -3,6 +3,7 @@
 
 use super::report::{Area, Report};
 use super::running::RunningServer;
+use pintle_telemetry::Scrape;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -17,13 +18,6 @@ const HIDDEN: &str = "unexpected";
 /// Time for which a server must have run to have seen daily jobs.
 const UPTIME_MIN: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Series of a metric, with its value.
-struct Sample<'a> {
-    name: &'a str,
-    labels: &'a str,
-    value: f64,
-}
-
 /// Reports which of the `removed` APIs were requested. `now` is the time since 1970.
 pub(super) fn check(
     server: &RunningServer,
@@ -32,7 +26,12 @@ pub(super) fn check(
     report: &mut Report,
 ) {
     let url = &server.url;
-    let samples: Vec<Sample<'_>> = server.metrics.lines().filter_map(Sample::parse).collect();
+    let samples = match server.metrics.parse::<Scrape>() {
+        Ok(scrape) => scrape.samples,
+        Err(error) => {
+            return report.error(Area::Requests, format!("{url}: {error}"), "check that it is an API server");
+        }
+    };
     if !samples.iter().any(|sample| sample.name.starts_with("pintle_")) {
         let help = "move the cluster with the version that it has, and change the version afterwards";
         report.error(Area::Version, format!("{url} has no metrics of Pintle"), help);
@@ -41,8 +40,10 @@ pub(super) fn check(
         return;
     }
 
-    let of_requests = samples.iter().filter(|sample| METRICS.contains(&sample.name) && sample.value > 0.0);
-    let requested: BTreeSet<[String; 4]> = of_requests.map(Sample::api).collect();
+    let of_requests =
+        samples.iter().filter(|sample| METRICS.contains(&sample.name.as_str()) && sample.value > 0.0);
+    let requested: BTreeSet<[String; 4]> =
+        of_requests.map(|sample| API_LABELS.map(|label| sample.label(label).to_owned())).collect();
     for api in requested.intersection(removed) {
         let parts: Vec<&str> = api.iter().map(String::as_str).filter(|part| !part.is_empty()).collect();
         let message = format!("{} was requested, and would not be served", parts.join("/"));
@@ -61,28 +62,6 @@ pub(super) fn check(
     if start.is_none_or(|start| now.as_secs_f64() - start.value < UPTIME_MIN.as_secs_f64()) {
         let message = format!("{url} may have run for less than a day, and earlier requests are not known");
         report.warning(Area::Requests, message, "run this command again later, or search the audit log");
-    }
-}
-
-impl<'a> Sample<'a> {
-    /// Parses a line of Prometheus' text format; `None` for comments.
-    fn parse(line: &'a str) -> Option<Sample<'a>> {
-        if line.starts_with('#') {
-            return None;
-        }
-
-        let (series, value) = line.rsplit_once(' ')?;
-        let (name, labels) = series.split_once('{').unwrap_or((series, ""));
-        Some(Sample { name, labels: labels.trim_end_matches('}'), value: value.parse().ok()? })
-    }
-
-    /// Values of [`API_LABELS`]. Those of built-in APIs have neither commas nor escapes.
-    fn api(&self) -> [String; 4] {
-        API_LABELS.map(|wanted| {
-            let mut labels = self.labels.split(',').filter_map(|label| label.split_once('='));
-            let found = labels.find(|(name, _)| *name == wanted);
-            found.map_or("", |(_, value)| value.trim_matches('"')).to_owned()
-        })
     }
 }
 

@@ -16,7 +16,7 @@ impl Increase {
     pub(super) fn between(before: &Scrape, mut after: Scrape) -> Increase {
         let earlier: BTreeMap<_, _> =
             before.samples.iter().map(|sample| ((&sample.name, &sample.labels), sample.value)).collect();
-        for sample in &mut after.samples {
+        for sample in &mut after.0.samples {
             let start = earlier.get(&(&sample.name, &sample.labels)).copied();
             sample.value -= start.unwrap_or(0.0);
         }

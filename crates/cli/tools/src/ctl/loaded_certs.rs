@@ -13,9 +13,9 @@ use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::printable;
 use pintle_meta::time::Time;
 use pintle_storage::dial::Endpoint;
+use pintle_telemetry::{Sample, Scrape};
 use pintle_tls::EXPIRY_METRIC;
 use serde::Serialize;
-use std::collections::HashMap;
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -81,53 +81,34 @@ impl Report {
     }
 
     fn add(&mut self, server: &str, page: Result<String, Failure>) {
-        let rows = page.map(|page| {
-            let samples = page.lines().filter_map(|line| line.strip_prefix(EXPIRY_METRIC));
-            samples.map(|sample| parse_row(server, sample, self.now)).collect::<Option<Vec<Row>>>()
+        let rows = page.and_then(|page| page.parse::<Scrape>().map_err(failed)).map(|scrape| {
+            scrape
+                .of_metric(EXPIRY_METRIC)
+                .map(|sample| row(server, sample, self.now))
+                .collect::<Option<Vec<Row>>>()
         });
 
         match rows {
             Err(failure) => self.problems.push(format!("{server}: {failure}")),
             Ok(Some(rows)) if !rows.is_empty() || !server.starts_with("https://") => self.rows.extend(rows),
-            Ok(_) => self
-                .problems
-                .push(format!("{server} does not report its certificates; it must be Pintle 0.4 or later")),
+            Ok(_) => {
+                self.problems.push(format!("{server} does not report its certificates; it must be Pintle"))
+            }
         }
     }
 }
 
-/// Reads `{file="ca.crt",serial="01",subject="kubernetes"} 1800000000`.
-fn parse_row(server: &str, sample: &str, now: i64) -> Option<Row> {
-    let (mut rest, value) = sample.strip_prefix('{')?.rsplit_once("} ")?;
-    let mut labels = HashMap::new();
-    while let Some((name, after_name)) = rest.split_once("=\"") {
-        let text;
-        (text, rest) = split_label_value(after_name)?;
-        labels.insert(name.trim_start_matches(','), printable(&text));
-    }
-
-    let not_after = value.parse::<f64>().ok()? as i64;
+fn row(server: &str, sample: &Sample, now: i64) -> Option<Row> {
+    let label = |name: &str| sample.labels.get(name).map(|value| printable(value));
+    let not_after = sample.value as i64;
     Some(Row {
         seconds_left: not_after.checked_sub(now)?,
         not_after: Time::from_unix(not_after).to_string(),
         server: server.to_owned(),
-        file: labels.remove("file")?,
-        subject: labels.remove("subject")?,
-        serial: labels.remove("serial")?,
+        file: label("file")?,
+        subject: label("subject")?,
+        serial: label("serial")?,
     })
-}
-
-/// The text up to the closing quote without its escapes, and what follows the quote.
-fn split_label_value(text: &str) -> Option<(String, &str)> {
-    let mut value = String::new();
-    let mut letters = text.chars();
-    loop {
-        match letters.next()? {
-            '"' => return Some((value, letters.as_str())),
-            '\\' => value.extend(letters.next().map(|escaped| if escaped == 'n' { '\n' } else { escaped })),
-            letter => value.push(letter),
-        }
-    }
 }
 
 fn print(rows: &[Row], format: Format) {
@@ -146,17 +127,5 @@ fn print(rows: &[Row], format: Format) {
         Format::Json => json(&rows),
         Format::Table => table.print(format),
         Format::Simple | Format::Fields => table.print_columns(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn subject_may_look_like_labels() {
-        let row = parse_row("a", r#"{file="caBundle",serial="01",subject="x\",file=\"y\"} 1"} 1.5e3"#, 500)
-            .unwrap();
-        assert_eq!((&*row.file, &*row.subject, row.seconds_left), ("caBundle", r#"x",file="y"} 1"#, 1000));
     }
 }

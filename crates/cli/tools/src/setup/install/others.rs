@@ -13,7 +13,7 @@ use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, spinner};
 use pintle_socket::{connect, lookup_host};
-use pintle_telemetry::ConfigReloads;
+use pintle_telemetry::{ConfigReloads, Scrape};
 use pintle_tls::{ClientFiles, ClientTls, Pem};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -90,22 +90,16 @@ pub(super) async fn check_access_settings(bundle: &Bundle) -> Result<(), Failure
 }
 
 /// The digests in the metrics of an API server, by flag.
-pub(super) fn access_digests(page: &str) -> BTreeMap<&str, &str> {
-    series(page, METRIC).filter_map(|line| label(line, "flag").zip(label(line, "digest"))).collect()
+pub(super) fn access_digests(page: &Scrape) -> BTreeMap<&str, &str> {
+    page.of_metric(METRIC)
+        .filter(|sample| sample.value == 1.0)
+        .map(|sample| (sample.label("flag"), sample.label("digest")))
+        .collect()
 }
 
 /// The hash of the keys that an API server has loaded.
-pub(super) fn encryption_hash(page: &str) -> Option<&str> {
-    series(page, ENCRYPTION_METRIC).find_map(|line| label(line, "hash"))
-}
-
-/// The labels of each series of a metric that has the value 1.
-fn series<'a>(page: &'a str, metric: &'a str) -> impl Iterator<Item = &'a str> {
-    page.lines().filter_map(move |line| line.strip_prefix(metric)?.strip_prefix('{')?.strip_suffix("} 1"))
-}
-
-fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
-    labels.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix("=\"")?.strip_suffix('"'))
+pub(super) fn encryption_hash(page: &Scrape) -> Option<&str> {
+    page.of_metric(ENCRYPTION_METRIC).find(|sample| sample.value == 1.0).map(|sample| sample.label("hash"))
 }
 
 /// Before an API server starts. With a key that the others lack, it would write Secrets that they can't read.
@@ -140,23 +134,23 @@ pub(super) async fn check_encryption(plan: &Plan<'_>) -> Result<(), Failure> {
 /// Whether another member is already a part of a cluster.
 pub(super) async fn have_cluster(bundle: &Bundle) -> Result<bool, Failure> {
     let _spinner = spinner("asking the other machines");
-    Ok(metrics(bundle, bundle.others(), CLIENT_PORT, STORAGE_CLIENT)
-        .await?
-        .values()
-        .any(|page| has_applied_entries(page)))
+    Ok(metrics(bundle, bundle.others(), CLIENT_PORT, STORAGE_CLIENT).await?.values().any(has_applied_entries))
 }
 
 /// Reads the metrics of a member.
-pub(super) fn has_applied_entries(page: &str) -> bool {
-    page.lines()
-        .filter_map(|line| line.strip_prefix("etcd_server_proposals_applied_total "))
-        .any(|index| index != "0")
+pub(super) fn has_applied_entries(page: &Scrape) -> bool {
+    page.sum("etcd_server_proposals_applied_total", &[]) > 0.0
+}
+
+/// The metrics of the server at `url`.
+pub(super) async fn scrape(client: &PageClient, url: &str) -> Result<Scrape, Failure> {
+    client.get(&format!("{url}/metrics")).await?.parse().map_err(failed)
 }
 
 pub(super) async fn apiserver_metrics<'a>(
     bundle: &Bundle,
     hosts: impl Iterator<Item = &'a Host>,
-) -> Result<BTreeMap<&'a Host, String>, Failure> {
+) -> Result<BTreeMap<&'a Host, Scrape>, Failure> {
     metrics(bundle, hosts, API_PORT, KUBELET_CLIENT).await
 }
 
@@ -166,10 +160,9 @@ async fn metrics<'a>(
     hosts: impl Iterator<Item = &'a Host>,
     port: u16,
     client: Pair,
-) -> Result<BTreeMap<&'a Host, String>, Failure> {
+) -> Result<BTreeMap<&'a Host, Scrape>, Failure> {
     let client = PageClient::new(bundled_files(bundle, client), METRICS_TIMEOUT)?;
-    let get =
-        async |host: &'a Host| Some((host, client.get(&format!("{}/metrics", host.url(port))).await.ok()?));
+    let get = async |host: &'a Host| Some((host, scrape(&client, &host.url(port)).await.ok()?));
     Ok(join_all(hosts.map(get)).await.into_iter().flatten().collect())
 }
 

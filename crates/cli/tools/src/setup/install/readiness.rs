@@ -1,7 +1,9 @@
 //! Waits for the services of this machine, and finds out for whom they wait.
 
 use super::machine::{APISERVER, STORAGE, property};
-use super::others::{self, Absent, PROBE_TIMEOUT, access_digests, bundled_files, installed_files, reasons};
+use super::others::{
+    self, Absent, PROBE_TIMEOUT, access_digests, bundled_files, installed_files, reasons, scrape,
+};
 use crate::page_client::PageClient;
 use crate::setup::bundle::Bundle;
 use crate::setup::cluster::Membership;
@@ -12,6 +14,7 @@ use pintle_command::terminal::spinner;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
+const START_METRIC: &str = "process_start_time_seconds";
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// Time in which a member finds a leader, if it has the others that it needs.
 const FORMING_TIME: Duration = Duration::from_secs(5);
@@ -61,10 +64,9 @@ pub(super) async fn wait(bundle: &Bundle, time_limit: Duration) -> Result<Readin
 }
 
 /// Tells the present process of this machine's API server from later ones. `None` if it does not respond.
-pub(super) async fn process_of_apiserver(bundle: &Bundle) -> Result<Option<String>, Failure> {
-    let url = format!("{}/metrics", bundle.host.url(API_PORT));
-    let Ok(page) = apiserver_client(bundle)?.get(&url).await else { return Ok(None) };
-    Ok(page.lines().find(|line| line.starts_with("process_start_time_seconds ")).map(str::to_owned))
+pub(super) async fn process_of_apiserver(bundle: &Bundle) -> Result<Option<f64>, Failure> {
+    let page = scrape(&apiserver_client(bundle)?, &bundle.host.url(API_PORT)).await;
+    Ok(page.ok().and_then(|page| page.total(START_METRIC, &[])))
 }
 
 fn apiserver_client(bundle: &Bundle) -> Result<PageClient, Failure> {
@@ -74,7 +76,7 @@ fn apiserver_client(bundle: &Bundle) -> Result<PageClient, Failure> {
 /// Waits until the API server of this machine is ready with the settings of the bundle, and is not the `outdated` process.
 pub(super) async fn wait_for_settings(
     bundle: &Bundle,
-    outdated: Option<String>,
+    outdated: Option<f64>,
     time_limit: Duration,
     help: &str,
 ) -> Result<(), Failure> {
@@ -84,8 +86,8 @@ pub(super) async fn wait_for_settings(
     let url = bundle.host.url(API_PORT);
 
     let check = async || {
-        let page = client.get(&format!("{url}/metrics")).await?;
-        if page.lines().any(|line| Some(line) == outdated.as_deref()) {
+        let page = scrape(&client, &url).await?;
+        if outdated.is_some() && page.total(START_METRIC, &[]) == outdated {
             return Err(failed("it has not restarted"));
         }
         let differs = |(flag, digest): &(&str, &str)| wanted.get(flag).is_some_and(|wanted| wanted != digest);
@@ -113,11 +115,11 @@ pub(super) async fn wait_for_settings(
 /// # Errors
 /// If a cluster that has existed lacks a majority. That must not count as a success.
 async fn missing_founders(bundle: &Bundle, client: &PageClient) -> Result<Option<Vec<Absent>>, Failure> {
-    let Ok(metrics) = client.get(&format!("{}/metrics", bundle.host.url(CLIENT_PORT))).await else {
+    let Ok(metrics) = scrape(client, &bundle.host.url(CLIENT_PORT)).await else {
         return Ok(None);
     };
     let absent = others::absent(bundle).await?;
-    if absent.is_empty() || metrics.lines().any(|line| line == "etcd_server_has_leader 1") {
+    if absent.is_empty() || metrics.sum("etcd_server_has_leader", &[]) == 1.0 {
         return Ok(None);
     }
 
