@@ -130,8 +130,6 @@ apiserver:
     # Mean CPU use of a server above which another one is added, in thousandths of a core. Request at least that much.
     targetMilliCPU: 1000
   # Whether loaded servers hand connections over to new ones (docs/operations/high-availability.md#balancing-connections).
-  # Releases before 0.2.0 lack the flag. So it has no effect while imageDigest is set, or an imageTag that is not a
-  # version from 0.2.0 up to that of the chart.
   balanceConnections: true
   # Image of the API servers. With one of these, image.digest is not used.
   imageTag: ""
@@ -180,7 +178,7 @@ apiserver:
   #     audit.yaml: |
   #       apiVersion: audit.k8s.io/v1
   #       kind: Policy
-  #       rules: [{level: Metadata}]
+  #       rules: [{level: None, nonResourceURLs: ["/livez*", "/readyz*"]}, {level: Metadata}]
   #   extraArgs:
   #     audit-policy-file: /etc/pintle/config/audit.yaml
   #     audit-log-path: "-"

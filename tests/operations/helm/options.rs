@@ -118,15 +118,9 @@ async fn earlier_release_gets_no_flag_to_balance_connections() {
         return;
     }
 
-    for (values, expected) in [
-        ("--set=image.tag=0.2.0", true),
-        ("--set=image.tag=0.1.0", false),
-        ("--set=apiserver.imageTag=0.2.0", true),
-        ("--set=apiserver.imageTag=0.1.0", false),
-        ("--set=apiserver.imageTag=999.0.0", false),
-        ("--set=apiserver.imageTag=old", false),
-        ("--set=apiserver.balanceConnections=false", false),
-    ] {
+    for (values, expected) in
+        [("--set=apiserver.imageTag=old", true), ("--set=apiserver.balanceConnections=false", false)]
+    {
         let objects = template(&[values]).await;
         assert_eq!(
             has_flag(container(&objects, APISERVER), "--balance-connections=true"),
@@ -136,24 +130,20 @@ async fn earlier_release_gets_no_flag_to_balance_connections() {
     }
 }
 
-/// During an upgrade, the new chart runs the API servers of the earlier release.
+/// During an upgrade, the new chart runs the API servers of the previous release.
 #[tokio::test]
-async fn earlier_release_has_all_flags_that_it_gets() {
+async fn previous_release_has_all_flags_that_it_gets() {
     if !cli::is_installed().await {
         return;
     }
 
-    for (commit, version) in
-        [("f0955a3", "0.1.0"), ("77a1644", "0.2.0"), ("df989f4", "0.3.0"), ("dd422fa", "0.4.0")]
-    {
-        let commands = std::fs::read_to_string(fixture(commit, "commands.txt")).unwrap();
-        let objects = template(&[&format!("--set=apiserver.imageTag={version}")]).await;
+    let commands = std::fs::read_to_string(fixture("dd422fa", "commands.txt")).unwrap();
+    let objects = template(&["--set=apiserver.imageTag=0.4.0"]).await;
 
-        let arguments = container(&objects, APISERVER).texts_at(&["args"]);
-        for argument in arguments.filter(|argument| argument.starts_with("--")) {
-            let flag = argument.split('=').next().unwrap();
-            assert!(commands.contains(&format!("pintle apiserver {flag}\n")), "{version} lacks {flag}");
-        }
+    let arguments = container(&objects, APISERVER).texts_at(&["args"]);
+    for argument in arguments.filter(|argument| argument.starts_with("--")) {
+        let flag = argument.split('=').next().unwrap();
+        assert!(commands.contains(&format!("pintle apiserver {flag}\n")), "0.4.0 lacks {flag}");
     }
 }
 

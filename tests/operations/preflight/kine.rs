@@ -57,30 +57,15 @@ async fn server_exits() {
 
     let main = format!("--etcd-servers={url}");
     let events = format!("--etcd-servers-overrides=/events#{url}");
-    for flags in [&[main.as_str()][..], &["--embedded-storage=memory", &events]] {
+    let custom = format!("--etcd-servers-overrides=example.com/tabs#{url}");
+    let memory = "--embedded-storage=memory";
+    for flags in [&[main.as_str()][..], &[memory, &events], &[memory, &custom]] {
         Apiserver::run(flags).await.assert_failure(&format!("{url}: the storage is kine"));
     }
 }
 
 #[tokio::test]
-async fn override_of_a_custom_resource_only_causes_a_warning() {
-    const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Cluster",
-        "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
-        "schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
-
-    let directory = Directory::new();
-    let (url, _kine) = start(&directory, KINE);
-
-    let server = Apiserver::in_memory(&[&format!("--etcd-servers-overrides=example.com/tabs#{url}")]).await;
-    server.until_logged("storage is kine; its entries", 1).await;
-
-    server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", CRD).await;
-    server.until("/apis/example.com/v1/tabs", 200).await;
-    server.stop().await;
-}
-
-#[tokio::test]
-async fn move_is_only_safe_if_kine_has_no_built_in_resource() {
+async fn move_is_not_safe_with_an_override_on_kine() {
     if !Etcd::is_installed() {
         return;
     }
@@ -88,12 +73,9 @@ async fn move_is_only_safe_if_kine_has_no_built_in_resource() {
     let installation = Installation::start().await;
     let (url, _server) = start(&installation.files, KINE);
 
-    let flag = format!("--etcd-servers-overrides=/events#{url}");
-    let ended = installation.preflight(&["--output=json", "--allow-warnings"], &[&flag]).await;
-    assert_messages(&report(&ended), "error", &["the storage is kine"]);
-
-    let flag = format!("--etcd-servers-overrides=example.com/tabs#{url}");
-    let ended = installation.preflight(&["--output=json", "--allow-warnings"], &[&flag]).await;
-    assert_messages(&report(&ended), "error", &[]);
-    assert!(ended.stdout.contains("is kine; its entries"), "{ended:#?}");
+    for resource in ["/events", "example.com/tabs"] {
+        let flag = format!("--etcd-servers-overrides={resource}#{url}");
+        let ended = installation.preflight(&["--output=json", "--allow-warnings"], &[&flag]).await;
+        assert_messages(&report(&ended), "error", &["the storage is kine"]);
+    }
 }

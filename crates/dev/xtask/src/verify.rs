@@ -42,9 +42,6 @@ pub(crate) struct Args {
     /// Also run `cargo cluster`, which needs root and cgroup v1 for its kubelets
     #[arg(long)]
     cluster: bool,
-    /// Has no effect: the tests always run with `cargo tests`
-    #[arg(long, hide = true)]
-    plain_tests: bool,
 }
 
 /// Runs all stages, and prints their durations.

@@ -2,7 +2,6 @@
 
 use pintle_command::failure::Failure;
 use pintle_storage::etcd::Etcd;
-use pintle_storage::{ClusterIndex, StorageClusters};
 use std::time::Duration;
 
 /// Error for endpoints that lead to kine.
@@ -13,20 +12,10 @@ pub(crate) const KINE: &str = "the storage is kine, on which Pintle can't run: i
 /// Delay before storage that has not responded is asked again whether it is kine.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Returns if `cluster` turns out to be kine, and never otherwise. One for custom resources is only abandoned:
-/// kube-apiserver and earlier releases ignore those overrides, and start with them.
-pub(super) async fn reject_kine(
-    storage: &StorageClusters,
-    cluster: ClusterIndex,
-    client: &Etcd,
-    endpoints: &[String],
-) -> Failure {
+/// Returns if the storage at `endpoints` turns out to be kine, and never otherwise.
+pub(super) async fn reject_kine(client: &Etcd, endpoints: &[String]) -> Failure {
     if is_kine(client).await {
-        let endpoints = endpoints.join(",");
-        if !storage.abandon(cluster) {
-            return Failure::Permanent(format!("{endpoints}: {KINE}"));
-        }
-        tracing::warn!(%endpoints, "storage is kine; its entries in --etcd-servers-overrides have no effect");
+        return Failure::Permanent(format!("{}: {KINE}", endpoints.join(",")));
     }
     std::future::pending().await
 }

@@ -19,7 +19,7 @@ use pintle_command::etcd;
 use pintle_command::failure::Failure;
 use pintle_storage::etcd::{ConfigError, Etcd};
 use pintle_storage::memory::Memory;
-use pintle_storage::{ClusterIndex, Storage, StorageClusters};
+use pintle_storage::{Storage, StorageClusters};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -28,7 +28,7 @@ pub(crate) struct Backend {
     storage: StorageClusters,
     node: Option<EmbeddedNode>,
     /// Clients of the remote clusters that store objects, with their endpoints.
-    clients: Vec<(ClusterIndex, Arc<Etcd>, Vec<String>)>,
+    clients: Vec<(Arc<Etcd>, Vec<String>)>,
 }
 
 impl Backend {
@@ -52,7 +52,7 @@ impl Backend {
             StorageBackend::Memory => StorageClusters::from(Arc::new(Memory::new())),
             StorageBackend::Etcd(servers) => {
                 let client = Arc::new(etcd::client(servers, &options.prefix)?);
-                clients.push((ClusterIndex::MAIN, Arc::clone(&client), servers.servers.clone()));
+                clients.push((Arc::clone(&client), servers.servers.clone()));
                 client.into()
             }
             StorageBackend::Directory(config) => {
@@ -63,8 +63,8 @@ impl Backend {
 
         for (client, cluster) in overrides {
             storage = storage.with_override(Arc::clone(&client) as Arc<dyn Storage>, &cluster.prefixes);
-            if let Some(prefix) = cluster.prefixes.first() {
-                clients.push((storage.index_of(prefix), client, cluster.servers.servers.clone()));
+            if !cluster.prefixes.is_empty() {
+                clients.push((client, cluster.servers.servers.clone()));
             }
         }
         Ok(Backend { storage, node, clients })
@@ -81,8 +81,8 @@ impl Backend {
             Some(node) => vec![node.failure().boxed()],
             None => vec![pending().boxed()],
         };
-        for (cluster, client, endpoints) in &self.clients {
-            failures.push(kine::reject_kine(&self.storage, *cluster, client, endpoints).boxed());
+        for (client, endpoints) in &self.clients {
+            failures.push(kine::reject_kine(client, endpoints).boxed());
         }
 
         let (failure, ..) = select_all(failures).await;

@@ -14,7 +14,7 @@ use crate::child;
 use crate::dev::DevArgs;
 use crate::envtest::EnvtestArgs;
 use crate::flags::{self, FlagTable, FlagValues};
-use crate::options::kubernetes_version;
+use crate::options::{OptionErrors, kubernetes_version};
 use crate::preflight::PreflightArgs;
 use crate::storage::StorageArgs;
 use crate::storage::config::Configuration;
@@ -197,8 +197,11 @@ fn apiserver(mut values: FlagValues) -> Result<CliCommand, Failure> {
     Ok(match values.text("version") {
         "" | "false" | "0" | "f" | "F" | "FALSE" | "False" => CliCommand::Apiserver(values),
         _ => {
-            // The warnings are for the log of a server.
-            let effective = kubernetes_version::read(&values, &mut Vec::new());
+            let mut errors = OptionErrors::default();
+            let effective = kubernetes_version::read(&values, &mut errors);
+            if !errors.0.is_empty() {
+                return Err(errors.into());
+            }
             CliCommand::Print(format!("Kubernetes {}\n", effective.emulation.release()))
         }
     })

@@ -73,9 +73,7 @@ fn default(flag: &Flag) -> String {
 fn without_effect(flags: &FlagTable) -> String {
     let mut text = "Accepted without effect; the log says why:\n".to_owned();
     let mut group = "";
-    let has_no_effect = |flag: &&Flag| {
-        !flag.hidden && matches!(support(flag.name), Support::Pending(_) | Support::NoEffect(_))
-    };
+    let has_no_effect = |flag: &&Flag| !flag.hidden && matches!(support(flag.name), Support::NoEffect(_));
 
     for flag in flags.iter().filter(has_no_effect) {
         if flag.group == group {

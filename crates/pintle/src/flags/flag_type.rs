@@ -17,6 +17,8 @@ pub(crate) enum FlagType {
     Float,
     /// Duration in Go's syntax: `1h15m`, `30s`.
     Duration,
+    /// Duration of a flag that only Pintle has, in the grammar of all its commands: `1d12h`.
+    OwnDuration,
     /// IP address, or "" for none.
     Ip,
     /// Any text.
@@ -55,6 +57,7 @@ impl FlagType {
             "int" | "Level" => FlagType::Int,
             "float" | "float32" => FlagType::Float,
             "duration" => FlagType::Duration,
+            "ownDuration" => FlagType::OwnDuration,
             "ip" => FlagType::Ip,
             "strings" => FlagType::Texts,
             "stringArray" => FlagType::TextArray,
@@ -85,6 +88,7 @@ impl FlagType {
             FlagType::Int => value::int(text).is_some(),
             FlagType::Float => text.parse::<f64>().is_ok(),
             FlagType::Duration => Duration::parse(text).is_ok(),
+            FlagType::OwnDuration => pintle_input::duration::parse(text).is_ok(),
             FlagType::Ip => text.trim().is_empty() || text.trim().parse::<IpAddr>().is_ok(),
             FlagType::Texts => value::list(text).is_some(),
             FlagType::Pair => text.contains('='),
@@ -107,6 +111,7 @@ impl FlagType {
             FlagType::Int => "a whole number",
             FlagType::Float => "a number such as 0.02",
             FlagType::Duration => "a duration such as 30s or 1h15m",
+            FlagType::OwnDuration => "a duration such as 30s, 1h15m or 7d",
             FlagType::Ip => "an IP address such as 192.0.2.1 or 2001:db8::1",
             FlagType::Texts => "values separated by commas, with quotes only around whole values",
             FlagType::Pair => "a pair such as claim=value",
@@ -130,7 +135,7 @@ impl FlagType {
             FlagType::Bool => "true|false",
             FlagType::Int => "number",
             FlagType::Float => "fraction",
-            FlagType::Duration => "duration",
+            FlagType::Duration | FlagType::OwnDuration => "duration",
             FlagType::Ip => "address",
             FlagType::Texts | FlagType::Ints => "a,b",
             FlagType::Text | FlagType::TextArray => "text",

@@ -136,6 +136,14 @@ impl FlagValues {
         }
     }
 
+    /// Duration of a flag that only Pintle has; zero without a default.
+    pub(crate) fn own_duration(&self, flag: &str) -> Duration {
+        match self.text(flag) {
+            "" => Duration::ZERO,
+            text => pintle_input::duration::parse(text).expect(CHECKED),
+        }
+    }
+
     /// Whether the duration is negative.
     pub(crate) fn is_negative(&self, flag: &str) -> bool {
         time::Duration::parse(self.text(flag)).is_ok_and(|duration| duration.nanos() < 0)

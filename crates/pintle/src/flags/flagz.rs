@@ -22,6 +22,10 @@ fn value(flags: &FlagValues, name: &str, flag_type: FlagType) -> String {
         FlagType::Int => flags.int(name).to_string(),
         FlagType::Float => flags.float(name).to_string(),
         FlagType::Duration => Duration::parse(text).unwrap_or(Duration::from_nanos(0)).to_string(),
+        FlagType::OwnDuration => {
+            Duration::from_nanos(i64::try_from(flags.own_duration(name).as_nanos()).unwrap_or(i64::MAX))
+                .to_string()
+        }
         FlagType::Ip if text.is_empty() => "<nil>".to_owned(),
         FlagType::Quantity if text.is_empty() => "0".to_owned(),
         FlagType::Version if text.is_empty() => "false".to_owned(),

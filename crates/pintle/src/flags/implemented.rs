@@ -432,7 +432,8 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     (
         "webhook-circuit-breaker",
-        "Apply the failure policy of an admission webhook at once while it does not respond, instead of waiting for its timeout",
+        "Reject requests at once while an admission webhook with the failure policy Fail is unreachable, instead of \
+         waiting for its timeout",
     ),
     (
         "enable-aggregator-routing",

@@ -1,20 +1,17 @@
 //! How far each flag is supported: implemented, or accepted without effect.
 //!
-//! When a feature is built, its flags move from `PENDING` to `IMPLEMENTED`; nothing else changes. The reasons
-//! for the flags about security are in docs/decisions/unimplemented-flags.md.
+//! A flag is accepted without effect only if that changes nothing that clients or security depend on: see
+//! docs/decisions/unimplemented-flags.md.
 
 use super::flag_values::FlagValues;
 use super::implemented::IMPLEMENTED;
-use pintle_command::glob::matches;
 
 /// What the server does with a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Support {
     /// Implemented; holds the help text.
     Implemented(&'static str),
-    /// Accepted with a warning until the feature is implemented.
-    Pending(PendingFeature),
-    /// Accepted with a warning that gives this reason: there is nothing to configure.
+    /// Accepted with a warning that gives this reason.
     NoEffect(&'static str),
 }
 
@@ -26,49 +23,19 @@ impl Support {
 
     /// What the flag does, or why it has no effect.
     pub(crate) fn description(self) -> String {
-        match self {
-            Support::Implemented(text) | Support::NoEffect(text) => text.to_owned(),
-            Support::Pending(PendingFeature { name, instead, .. }) => {
-                format!("{name} is not implemented yet; {instead}")
-            }
-        }
+        let (Support::Implemented(text) | Support::NoEffect(text)) = self;
+        text.to_owned()
     }
 }
-
-/// Feature that is not implemented yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PendingFeature {
-    name: &'static str,
-    /// `*` at the end matches any suffix.
-    flags: &'static [&'static str],
-    /// What the server does without it.
-    instead: &'static str,
-}
-
-/// Features that are not implemented yet.
-const PENDING: &[PendingFeature] = &[
-    PendingFeature {
-        name: "rejection of requests during the start",
-        flags: &["send-retry-*"],
-        instead: "let the load balancer wait for /readyz",
-    },
-    PendingFeature {
-        name: "serving of log files",
-        flags: &["enable-logs-handler"],
-        instead: "in kube-apiserver, /logs exposes /var/log of its host",
-    },
-    PendingFeature {
-        name: "bandwidth limiting of connections",
-        flags: &["max-connection-bytes-per-sec"],
-        instead: "exec, attach, port-forward and proxy streams are not throttled",
-    },
-];
 
 const ONE_WATCH_CACHE: &str = "the watch cache is always on and has no size for each resource; --watch-history-bytes sets that of its history";
 const NO_GO_PROFILER: &str = "it is for the profiler of Go, in which this server is not written";
 
-/// Flags that have nothing to configure here, with the reason.
+/// Flags without effect, with the reason.
 const NO_EFFECT: &[(&str, &str)] = &[
+    ("enable-logs-handler", "this server does not serve /logs, and refuses the value true"),
+    ("max-connection-bytes-per-sec", "exec, attach, port-forward and proxy streams are not throttled"),
+    ("send-retry-after-while-not-ready-once", "let the load balancer wait for /readyz"),
     ("watch-cache", ONE_WATCH_CACHE),
     ("default-watch-cache-size", ONE_WATCH_CACHE),
     ("contention-profiling", NO_GO_PROFILER),
@@ -86,12 +53,9 @@ pub(crate) fn support(name: &str) -> Support {
     if let Some((_, help)) = IMPLEMENTED.iter().find(|(flag, _)| *flag == name) {
         return Support::Implemented(help);
     }
-    if let Some((_, reason)) = NO_EFFECT.iter().find(|(flag, _)| *flag == name) {
-        return Support::NoEffect(reason);
-    }
-
-    let feature = PENDING.iter().find(|feature| feature.flags.iter().any(|pattern| matches(pattern, name)));
-    Support::Pending(*feature.expect("a test checks that each flag is in a table"))
+    let (_, reason) =
+        NO_EFFECT.iter().find(|(flag, _)| *flag == name).expect("a test checks that each flag is in a table");
+    Support::NoEffect(reason)
 }
 
 /// A warning for each flag on the command line that has no effect.
@@ -117,10 +81,8 @@ mod tests {
             support(flag.name);
         }
 
-        let named = IMPLEMENTED.iter().chain(NO_EFFECT).map(|(name, _)| *name);
-        let named = named.chain(PENDING.iter().flat_map(|feature| feature.flags.iter().copied()));
-        for pattern in named {
-            assert!(flags.iter().any(|flag| matches(pattern, flag.name)), "{pattern} is no flag");
+        for (name, _) in IMPLEMENTED.iter().chain(NO_EFFECT) {
+            assert!(flags.find(name).is_some(), "{name} is no flag");
         }
     }
 
@@ -135,8 +97,7 @@ mod tests {
         assert_eq!(
             warnings(&values),
             [
-                "--max-connection-bytes-per-sec has no effect: bandwidth limiting of connections is not implemented \
-                 yet; exec, attach, port-forward and proxy streams are not throttled",
+                "--max-connection-bytes-per-sec has no effect: exec, attach, port-forward and proxy streams are not throttled",
                 "--storage-initialization-timeout has no effect: the server is not ready until its storage is \
                  initialized, however long that takes",
             ]

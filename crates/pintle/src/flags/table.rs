@@ -18,7 +18,7 @@ const OWN: [(&str, &str, &str, &str); 25] = [
     ("Generic", "root-ca-file", "string", ""),
     ("Generic", "balance-connections", "bool", "false"),
     ("Generic", "batch-node-heartbeats", "bool", "true"),
-    ("Generic", "connection-max-age", "duration", "0s"),
+    ("Generic", "connection-max-age", "ownDuration", "0s"),
     ("Generic", "memory-limit-bytes", "int", "0"),
     ("Generic", "plain-git-version", "bool", "false"),
     // k3s adds it to kube-apiserver, and always sets it.
@@ -36,7 +36,7 @@ const OWN: [(&str, &str, &str, &str); 25] = [
     ("Etcd", "embedded-storage-trusted-ca-file", "string", ""),
     ("Etcd", "embedded-storage-client-crl-file", "string", ""),
     ("Etcd", "embedded-storage-state-cache-bytes", "int", "4194304"),
-    ("Etcd", "embedded-storage-history-retention", "duration", ""),
+    ("Etcd", "embedded-storage-history-retention", "ownDuration", ""),
     ("Etcd", "embedded-storage-history-max-bytes", "int", "8589934592"),
     ("Etcd", "watch-history-bytes", "int", ""),
     ("Etcd", "archive-url", "string", ""),

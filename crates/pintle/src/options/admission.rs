@@ -20,11 +20,11 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> AdmissionCo
         errors.add(format!("{name} is in --enable-admission-plugins and --disable-admission-plugins"));
     }
 
-    // The old flag lists all plugins that run, even if it is empty. Beside the newer flags, where kube-apiserver
-    // does not start, an empty one must not turn admission off.
-    let has_newer_flag = flags.has("enable-admission-plugins") || flags.has("disable-admission-plugins");
-    let is_ignored = has_newer_flag && flags.list("admission-control").is_empty();
-    if flags.has("admission-control") && !is_ignored {
+    // The old flag lists all plugins that run, even if it is empty.
+    if flags.has("admission-control") {
+        if flags.has("enable-admission-plugins") || flags.has("disable-admission-plugins") {
+            errors.add("--admission-control can't be used with --enable-admission-plugins or --disable-admission-plugins");
+        }
         disabled = PLUGINS.iter().map(|plugin| plugin.name.to_owned()).collect();
     }
 
@@ -56,11 +56,8 @@ mod tests {
     }
 
     #[test]
-    fn empty_old_flag_turns_all_plugins_off_if_it_is_alone() {
+    fn empty_old_flag_turns_all_plugins_off() {
         assert_eq!(read(&["--admission-control="]).0.disabled.len(), PLUGINS.len());
-
-        let (config, _) = read(&["--admission-control=", "--enable-admission-plugins=NodeRestriction"]);
-        assert!(config.disabled.is_empty());
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub(super) fn read(
         front_proxy: front_proxy(flags, errors, warnings),
         bootstrap_tokens: flags.bool("enable-bootstrap-token-auth"),
         api_audiences: flags.list("api-audiences"),
-        service_accounts: service_accounts(flags, tls, errors, warnings),
+        service_accounts: service_accounts(flags, tls, errors),
         oidc: oidc(flags, errors),
         config_file: flags.path("authentication-config"),
         webhook: webhook(flags, errors),
@@ -97,12 +97,7 @@ fn lacks(names: &[String], standard: &str) -> bool {
     !names.is_empty() && !names.iter().any(|name| name.eq_ignore_ascii_case(standard))
 }
 
-fn service_accounts(
-    flags: &FlagValues,
-    tls: &Tls,
-    errors: &mut OptionErrors,
-    warnings: &mut Vec<String>,
-) -> ServiceAccountConfig {
+fn service_accounts(flags: &FlagValues, tls: &Tls, errors: &mut OptionErrors) -> ServiceAccountConfig {
     let issuers = flags.texts("service-account-issuer");
     for (index, issuer) in issuers.iter().enumerate() {
         // An issuer with a colon is a URL (RFC 7519, section 4.1.1).
@@ -137,7 +132,7 @@ fn service_accounts(
         jwks_uri: jwks_uri.map(str::to_owned),
         key_files,
         signing_key_file: flags.path("service-account-signing-key-file"),
-        signing_endpoint: signing_endpoint(flags, warnings),
+        signing_endpoint: errors.take(signing_endpoint(flags)),
         lookup: flags.bool("service-account-lookup"),
         extend_expiration: flags.bool("service-account-extend-token-expiration"),
         max_expiration: Some(max_expiration).filter(|limit| !limit.is_zero()),
@@ -145,24 +140,22 @@ fn service_accounts(
     }
 }
 
-/// `--service-account-signing-endpoint`, unless other flags contradict it.
-fn signing_endpoint(flags: &FlagValues, warnings: &mut Vec<String>) -> Option<PathBuf> {
+/// Upstream: options.validateServiceAccountTokenSigningConfig
+fn signing_endpoint(flags: &FlagValues) -> Result<Option<PathBuf>, String> {
     const FLAG: &str = "service-account-signing-endpoint";
-    let socket = flags.path(FLAG)?;
+    let Some(socket) = flags.path(FLAG) else { return Ok(None) };
 
     let has_key_files = flags.path("service-account-signing-key-file").is_some()
         || !flags.texts("service-account-key-file").is_empty();
     if has_key_files {
-        warnings.push(format!(
-            "--{FLAG} has no effect: remove --service-account-signing-key-file and --service-account-key-file to use it"
+        return Err(format!(
+            "--{FLAG} can't be used with --service-account-signing-key-file or --service-account-key-file"
         ));
-        return None;
     }
     if flags.texts("service-account-issuer").is_empty() {
-        warnings.push(format!("--{FLAG} has no effect without --service-account-issuer"));
-        return None;
+        return Err(format!("--{FLAG} needs --service-account-issuer"));
     }
-    Some(socket)
+    Ok(Some(socket))
 }
 
 fn oidc(flags: &FlagValues, errors: &mut OptionErrors) -> Option<OidcConfig> {

@@ -6,11 +6,7 @@ use crate::flags::FlagValues;
 use pintle_config::ConcurrencyConfig;
 
 /// Reads the limits of concurrent requests.
-pub(super) fn read(
-    flags: &FlagValues,
-    errors: &mut OptionErrors,
-    warnings: &mut Vec<String>,
-) -> ConcurrencyConfig {
+pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> ConcurrencyConfig {
     let config = ConcurrencyConfig {
         priority_and_fairness: flags.bool("enable-priority-and-fairness"),
         reads: errors.take(count(flags, "max-requests-inflight")),
@@ -18,15 +14,11 @@ pub(super) fn read(
         batch_node_heartbeats: flags.bool("batch-node-heartbeats"),
     };
 
-    // kube-apiserver does not start, but earlier releases did.
     if config.priority_and_fairness && config.reads == 0 && config.writes == 0 {
-        warnings.push(
-            "--max-requests-inflight and --max-mutating-requests-inflight are both 0, which leaves no seats; using \
-             their defaults. For no limit, add --enable-priority-and-fairness=false"
-                .to_owned(),
+        errors.add(
+            "--max-requests-inflight and --max-mutating-requests-inflight are both 0, which leaves no seats; for no limit, \
+             add --enable-priority-and-fairness=false",
         );
-        let ConcurrencyConfig { reads, writes, .. } = ConcurrencyConfig::default();
-        return ConcurrencyConfig { reads, writes, ..config };
     }
     config
 }

@@ -15,7 +15,7 @@ pub(super) fn read(
     errors: &mut OptionErrors,
     warnings: &mut Vec<String>,
 ) -> FeatureGates {
-    let resolved = settings(flags, warnings).resolve(version);
+    let resolved = settings(flags, errors).resolve(version);
     for error in resolved.errors {
         errors.add(format!("--feature-gates: {error}"));
     }
@@ -26,15 +26,13 @@ pub(super) fn read(
 }
 
 /// The gates that the command line sets.
-pub(crate) fn settings(flags: &FlagValues, warnings: &mut Vec<String>) -> GateFlag {
+pub(crate) fn settings(flags: &FlagValues, errors: &mut OptionErrors) -> GateFlag {
     let mut flag = GateFlag::default();
     for (component, name, is_enabled) in flags.gates("feature-gates") {
         if component.is_empty() || component == COMPONENT {
             flag.set(&name, is_enabled);
         } else {
-            warnings.push(format!(
-                "--feature-gates: {component}:{name} has no effect: the only component is `{COMPONENT}`"
-            ));
+            errors.add(format!("--feature-gates: {component}:{name}: the only component is `{COMPONENT}`"));
         }
     }
     flag

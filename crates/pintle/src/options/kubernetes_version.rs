@@ -1,8 +1,6 @@
 //! `--emulated-version` and `--min-compatibility-version`.
-//!
-//! A value that stops kube-apiserver, or that this server can't serve, is ignored with a warning: earlier releases
-//! ignored both flags, and what started then must still start.
 
+use super::OptionErrors;
 use super::feature_gates::COMPONENT;
 use crate::flags::FlagValues;
 use pintle_meta::{EffectiveVersion, KubernetesVersion};
@@ -10,30 +8,25 @@ use pintle_meta::{EffectiveVersion, KubernetesVersion};
 /// The versions that the server runs with.
 ///
 /// Upstream: component-base/compatibility.effectiveVersion.Validate
-pub(crate) fn read(flags: &FlagValues, warnings: &mut Vec<String>) -> EffectiveVersion {
+pub(crate) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> EffectiveVersion {
     let mut emulation = KubernetesVersion::DEFAULT;
     let variable = flags.version_variable.clone().map(|text| (KubernetesVersion::VARIABLE, text));
-    let flag = value(flags, "emulated-version", warnings).map(|text| ("--emulated-version", text));
+    let flag = value(flags, "emulated-version", errors).map(|text| ("--emulated-version", text));
 
     for (name, text) in variable.into_iter().chain(flag) {
         match KubernetesVersion::parse_served(&text) {
             Ok(version) => emulation = version,
-            Err(error) => warnings.push(format!(
-                "{name} has no effect: emulation of {text:?} is not implemented ({error}); the server \
-                 has the APIs and feature gates of {emulation}"
-            )),
+            Err(error) => errors.add(format!("{name}: {text:?} can't be emulated: {error}")),
         }
     }
 
     let mut effective = EffectiveVersion::of(emulation);
-    if let Some(text) = value(flags, "min-compatibility-version", warnings) {
+    if let Some(text) = value(flags, "min-compatibility-version", errors) {
         let oldest = KubernetesVersion::OLDEST.previous();
         match KubernetesVersion::parse(&text).filter(|version| (oldest..=emulation).contains(version)) {
             Some(version) => effective.min_compatibility = version,
-            None => warnings.push(format!(
-                "--min-compatibility-version has no effect: {text:?} is no version from {oldest} to \
-                 {emulation}; the server is compatible with {}",
-                effective.min_compatibility
+            None => errors.add(format!(
+                "--min-compatibility-version must be from {oldest} to {emulation}, but is {text:?}"
             )),
         }
     }
@@ -42,20 +35,20 @@ pub(crate) fn read(flags: &FlagValues, warnings: &mut Vec<String>) -> EffectiveV
 
 /// Version that `--emulated-version` names, even if this server can't serve it.
 pub(crate) fn requested(flags: &FlagValues) -> Option<KubernetesVersion> {
-    KubernetesVersion::parse(&value(flags, "emulated-version", &mut Vec::new())?)
+    KubernetesVersion::parse(&value(flags, "emulated-version", &mut OptionErrors::default())?)
 }
 
 /// Last value of a flag whose elements are `VERSION` or `COMPONENT=VERSION`.
 ///
 /// Upstream: component-base/compatibility.toVersionMap
-fn value(flags: &FlagValues, flag: &str, warnings: &mut Vec<String>) -> Option<String> {
+fn value(flags: &FlagValues, flag: &str, errors: &mut OptionErrors) -> Option<String> {
     let mut last = None;
     for element in flags.list(flag) {
         let (component, version) = element.split_once('=').unwrap_or((COMPONENT, element.as_str()));
         if component.trim() == COMPONENT {
             last = Some(version.trim().to_owned());
         } else {
-            warnings.push(format!("--{flag}: {element} has no effect: the only component is `{COMPONENT}`"));
+            errors.add(format!("--{flag}: {element}: the only component is `{COMPONENT}`"));
         }
     }
     last
@@ -65,14 +58,14 @@ fn value(flags: &FlagValues, flag: &str, warnings: &mut Vec<String>) -> Option<S
 mod tests {
     use super::*;
 
-    /// Both minor versions, and the warnings.
+    /// Both minor versions, and the errors.
     fn versions(variable: Option<&str>, words: &[&str]) -> ([u8; 2], Vec<String>) {
         let mut flags = FlagValues::from_words(words).unwrap();
         flags.version_variable = variable.map(str::to_owned);
 
-        let mut warnings = Vec::new();
-        let effective = read(&flags, &mut warnings);
-        ([effective.emulation.minor(), effective.min_compatibility.minor()], warnings)
+        let mut errors = OptionErrors::default();
+        let effective = read(&flags, &mut errors);
+        ([effective.emulation.minor(), effective.min_compatibility.minor()], errors.0)
     }
 
     #[test]
@@ -94,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn value_that_can_not_be_served_causes_a_warning() {
+    fn value_that_can_not_be_served_is_an_error() {
         for word in [
             "--emulated-version=1.33",
             "--emulated-version=1.34.3",
@@ -102,10 +95,10 @@ mod tests {
             "--min-compatibility-version=1.32",
             "--min-compatibility-version=1.36",
         ] {
-            let (minors, warnings) = versions(Some("1.35"), &[word]);
+            let (_, errors) = versions(Some("1.35"), &[word]);
 
-            assert_eq!(minors, [35, 34], "{word}");
-            assert!(matches!(&warnings[..], [only] if only.contains(" has no effect: ")), "{warnings:?}");
+            let flag = word.split('=').next().unwrap();
+            assert!(matches!(&errors[..], [only] if only.starts_with(flag)), "{errors:?}");
         }
     }
 }

@@ -27,25 +27,21 @@ pub(super) fn read(
         peer_address: errors.take(peer_address(flags, warnings)),
         peer_ca: flags.path("peer-ca-file"),
         service_node_port: node_port.filter(|port| *port != 0),
-        coordinated_leadership: coordinated_leadership(flags, warnings),
+        coordinated_leadership: errors.take(coordinated_leadership(flags)),
     }
 }
 
-/// Invalid times only cause a warning, because releases before 0.4.0 start with them.
-fn coordinated_leadership(flags: &FlagValues, warnings: &mut Vec<String>) -> LeaseTimes {
+fn coordinated_leadership(flags: &FlagValues) -> Result<LeaseTimes, String> {
     let read = |name: &str| duration(flags, &format!("coordinated-leadership-{name}"));
-    if let (Ok(duration), Ok(renew_deadline), Ok(retry_period)) =
-        (read("lease-duration"), read("renew-deadline"), read("retry-period"))
-        && duration > renew_deadline
-        && renew_deadline > retry_period
-        && !retry_period.is_zero()
-    {
-        return LeaseTimes { duration, renew_deadline, retry_period };
+    let (duration, renew_deadline, retry_period) =
+        (read("lease-duration")?, read("renew-deadline")?, read("retry-period")?);
+    if duration <= renew_deadline || renew_deadline <= retry_period || retry_period.is_zero() {
+        return Err(
+            "--coordinated-leadership-* must have lease-duration > renew-deadline > retry-period > 0"
+                .to_owned(),
+        );
     }
-
-    let rule = "lease-duration > renew-deadline > retry-period > 0";
-    warnings.push(format!("--coordinated-leadership-* have no effect unless {rule}; the defaults apply"));
-    LeaseTimes::default()
+    Ok(LeaseTimes { duration, renew_deadline, retry_period })
 }
 
 /// Time to live of Events. As in kube-apiserver, fractions of a second are ignored.
@@ -110,15 +106,12 @@ mod tests {
     }
 
     #[test]
-    fn times_of_the_leadership_apply_only_in_their_order() {
-        for (duration, seconds, warnings) in [("10.5s", 11, 0), ("10s", 15, 1), ("-20s", 15, 1)] {
-            let flag = format!("--coordinated-leadership-lease-duration={duration}");
-            let (membership, _, found) = options(&[&flag]).unwrap();
-            assert_eq!(
-                (membership.coordinated_leadership.duration_seconds(), found.len()),
-                (seconds, warnings)
-            );
-        }
+    fn times_of_the_leadership_must_be_in_their_order() {
+        let seconds = |duration: &str| {
+            let read = options(&[&format!("--coordinated-leadership-lease-duration={duration}")]);
+            read.ok().map(|(membership, ..)| membership.coordinated_leadership.duration_seconds())
+        };
+        assert_eq!(["10.5s", "10s", "-20s"].map(seconds), [Some(11), None, None]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! `--disabled-metrics`, `--allow-metric-labels` and `--allow-metric-labels-manifest`. What is invalid in them is
-//! skipped with a warning: the server then only exports more series.
+//! `--disabled-metrics`, `--allow-metric-labels` and `--allow-metric-labels-manifest`.
 
+use super::OptionErrors;
 use crate::flags::FlagValues;
 use pintle_meta::Value;
 use pintle_schema::yaml;
@@ -13,39 +13,39 @@ const MANIFEST: &str = "allow-metric-labels-manifest";
 /// Reads the selection.
 ///
 /// Upstream: metrics.Options.Apply
-pub(super) fn read(flags: &FlagValues, warnings: &mut Vec<String>) -> MetricSelection {
+pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> MetricSelection {
     let mut selection = MetricSelection::default();
     for name in flags.list("disabled-metrics") {
         if is_name(&name) {
             selection.disabled.insert(name);
         } else {
-            warnings.push(format!("--disabled-metrics: {name:?} is ignored: it is not the name of a metric"));
+            errors.add(format!("--disabled-metrics: {name:?} is not the name of a metric"));
         }
     }
 
-    let (flag, pairs) = allowed_values(flags, warnings);
+    let (flag, pairs) = allowed_values(flags, errors);
     for (key, values) in pairs {
         match key.split_once(',') {
             Some((metric, label)) if is_name(metric) && is_name(label) => {
                 let labels = selection.allowed_values.entry(metric.to_owned()).or_default();
                 labels.insert(label.to_owned(), values.split(',').map(str::to_owned).collect());
             }
-            _ => warnings.push(format!("--{flag}: {key:?} is ignored: keys have the form metric,label")),
+            _ => errors.add(format!("--{flag}: {key:?} is invalid: keys have the form metric,label")),
         }
     }
     selection
 }
 
 /// The flag that counts, and its pairs of `metric,label` and `value,value`.
-fn allowed_values(flags: &FlagValues, warnings: &mut Vec<String>) -> (&'static str, Vec<(String, String)>) {
+fn allowed_values(flags: &FlagValues, errors: &mut OptionErrors) -> (&'static str, Vec<(String, String)>) {
     let Some(path) = flags.path(MANIFEST) else { return (LABELS, flags.pairs(LABELS)) };
     if flags.has(LABELS) {
-        warnings.push(format!("--{MANIFEST} has no effect beside --{LABELS}"));
+        errors.add(format!("--{MANIFEST} can't be used with --{LABELS}"));
         return (LABELS, flags.pairs(LABELS));
     }
 
     let pairs = manifest(&path).unwrap_or_else(|why| {
-        warnings.push(format!("--{MANIFEST} has no effect: {}: {why}", path.display()));
+        errors.add(format!("--{MANIFEST}: {}: {why}", path.display()));
         Vec::new()
     });
     (MANIFEST, pairs)
@@ -83,10 +83,10 @@ fn is_name(name: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// Allowed values as `metric label value...`, and the number of warnings.
+    /// Allowed values as `metric label value...`, and the number of errors.
     fn allowed(words: &[&str]) -> (Vec<String>, usize) {
-        let mut warnings = Vec::new();
-        let selection = read(&FlagValues::from_words(words).unwrap(), &mut warnings);
+        let mut errors = OptionErrors::default();
+        let selection = read(&FlagValues::from_words(words).unwrap(), &mut errors);
 
         let mut lines = Vec::new();
         for (metric, labels) in selection.allowed_values {
@@ -94,7 +94,7 @@ mod tests {
                 lines.push(format!("{metric} {label} {}", Vec::from_iter(values).join(" ")));
             }
         }
-        (lines, warnings.len())
+        (lines, errors.0.len())
     }
 
     #[test]
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn manifest_counts_unless_the_flag_is_set() {
+    fn manifest_must_exist_and_excludes_the_flag() {
         let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         std::fs::write(&path, "a,b: x,z\na,code: 200\n").unwrap();
         let flag = format!("--{MANIFEST}={}", path.display());

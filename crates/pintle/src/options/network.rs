@@ -25,7 +25,7 @@ pub(super) fn port(flags: &FlagValues) -> Result<u16, String> {
 
 /// Maximum age and streams of connections, and when they get GOAWAY.
 pub(super) fn connections(flags: &FlagValues, errors: &mut OptionErrors) -> Connections {
-    let age_max = errors.take(duration(flags, "connection-max-age"));
+    let age_max = flags.own_duration("connection-max-age");
     let streams_max = errors.take(count(flags, "http2-max-streams-per-connection"));
     Connections {
         goaway_chance: errors.take(goaway_chance(flags.float("goaway-chance"))),

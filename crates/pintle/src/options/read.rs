@@ -18,7 +18,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
     let mut errors = OptionErrors(Vec::new());
     let mut warnings = support::warnings(flags);
 
-    let version = kubernetes_version::read(flags, &mut warnings);
+    let version = kubernetes_version::read(flags, &mut errors);
     let ip = flags.ip("bind-address").unwrap_or([0, 0, 0, 0].into());
     let bind_address = SocketAddr::new(ip, errors.take(network::port(flags)));
     let tls = tls::read(flags, &mut errors, &mut warnings);
@@ -53,7 +53,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         serving: serving::read(flags, &mut errors, &mut warnings),
         egress: egress::read(flags, &mut errors, &mut warnings),
         deletion: deletion::read(flags),
-        metrics: metric_selection::read(flags, &mut warnings),
+        metrics: metric_selection::read(flags, &mut errors),
         kubelets: network::kubelets(flags, &mut errors),
         watch_history_bytes: flags
             .has("watch-history-bytes")
@@ -64,7 +64,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         shutdown_send_retry_after: flags.bool("shutdown-send-retry-after"),
         shutdown_watch_grace_period: errors.take(duration(flags, "shutdown-watch-termination-grace-period")),
         storage: storage::read(flags, &mut errors, &mut warnings),
-        encryption: encryption::read(flags, &mut warnings),
+        encryption: encryption::read(flags, &mut errors),
         archive: errors.take(archive(flags)),
         copy: None,
         faults: None,
@@ -76,7 +76,8 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         tracing.instance_id = options.membership.server_id();
     }
 
-    warnings.extend(super::mistakes::warnings(flags, &options, version.emulation));
+    super::combinations::check(flags, &options, &mut errors);
+    warnings.extend(super::combinations::warnings(flags, version.emulation));
     if errors.0.is_empty() { Ok((options, warnings)) } else { Err(errors) }
 }
 

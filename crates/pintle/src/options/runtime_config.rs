@@ -9,14 +9,13 @@
 use super::OptionErrors;
 use crate::flags::FlagValues;
 use pintle_command::go_syntax;
-use pintle_config::{RuntimeConfig, RuntimeConfigKeyError};
+use pintle_config::{OtherRelease, RuntimeConfig, RuntimeConfigKeyError};
 use pintle_meta::KubernetesVersion;
 
 const SERVES_SUCCESSORS: &str = "emulation-forward-compatible";
 const SERVES_NAMED: &str = "runtime-config-emulation-forward-compatible";
 
-/// Reads the flag. A key that kube-apiserver rejects is an error only if it turns something off, and the API that it
-/// was meant for may still be served.
+/// Reads the flag.
 pub(super) fn read(
     flags: &FlagValues,
     version: KubernetesVersion,
@@ -27,7 +26,6 @@ pub(super) fn read(
     let mut config = RuntimeConfig::default();
     config.serves_successors = flags.bool(SERVES_SUCCESSORS);
     config.serves_named = flags.bool(SERVES_NAMED);
-    let mut invalid = Vec::new();
 
     for (key, text) in &switches {
         let is_enabled = if text.is_empty() { Some(true) } else { go_syntax::bool(text) };
@@ -48,26 +46,23 @@ pub(super) fn read(
 
         match config.set(key, is_enabled) {
             Ok(()) => {}
-            // Command lines often keep the beta resources of earlier releases, and kube-apiserver accepts them.
+            // Command lines often keep the beta resources of earlier Kubernetes versions, and kube-apiserver accepts them.
             Err(RuntimeConfigKeyError::UnknownResource(_)) if is_enabled => {}
-            Err(error) => invalid.push((key, is_enabled, error)),
+            Err(error @ RuntimeConfigKeyError::UnknownResource(_)) => {
+                warnings.push(format!("--runtime-config: {key} has no effect: {error}"));
+            }
+            Err(error) => errors.add(format!("--runtime-config: {key}: {error}")),
         }
     }
 
-    for (key, is_enabled, error) in invalid {
-        let upstream_accepts = matches!(error, RuntimeConfigKeyError::UnknownResource(_));
-        if is_enabled || upstream_accepts || !config.may_enable(key) {
-            warnings.push(format!("--runtime-config: {key} has no effect: {error}"));
-        } else {
-            errors.add(format!("--runtime-config: {key} can not be turned off: {error}"));
+    for (key, release) in config.keys_of_other_releases(version) {
+        match release {
+            OtherRelease::Earlier => warnings
+                .push(format!("--runtime-config: {key} has no effect: Kubernetes {version} no longer has this API")),
+            OtherRelease::Later => errors.add(format!(
+                "--runtime-config: {key}: Kubernetes {version} does not have this API yet; remove it, or set --{SERVES_NAMED}"
+            )),
         }
-    }
-
-    for key in config.keys_of_other_releases(version) {
-        warnings.push(format!(
-            "--runtime-config: {key} has no effect: Kubernetes {version} does not have this API; for one \
-             of a later version, set --{SERVES_NAMED}"
-        ));
     }
     for flag in [SERVES_SUCCESSORS, SERVES_NAMED] {
         if flags.bool(flag) && version == KubernetesVersion::NEWEST {
@@ -112,7 +107,7 @@ mod tests {
 
     #[test]
     fn keys_that_may_be_mistakes_cause_a_warning() {
-        let outcome = outcome("apps/v1/deployment=false,batch/v2alpha1=true,v1/pods=true");
+        let outcome = outcome("apps/v1/deployment=false,v1/pods=true");
 
         assert_eq!(outcome.errors, [""; 0]);
         assert_eq!(
@@ -121,31 +116,26 @@ mod tests {
                 "--runtime-config: v1/pods stands for the whole core group, as in kube-apiserver; write \
                  /v1/RESOURCE for one resource",
                 "--runtime-config: apps/v1/deployment has no effect: this version has no resource \"deployment\"",
-                "--runtime-config: batch/v2alpha1 has no effect: there is no built-in API version batch/v2alpha1",
             ]
         );
     }
 
     #[test]
-    fn invalid_key_that_turns_something_off_is_an_error() {
+    fn invalid_key_is_an_error() {
         assert_eq!(
             outcome("app/v1=false").errors,
-            ["--runtime-config: app/v1 can not be turned off: there is no built-in API version app/v1"]
+            ["--runtime-config: app/v1: there is no built-in API version app/v1"]
         );
-        for switches in ["batch=false", "batch/v1/Job=false", "batch/v1=off", "api/all=false"] {
+        for switches in [
+            "batch/v2alpha1",
+            "autoscaling/v2beta2=false",
+            "batch=false",
+            "batch/v1/Job=false",
+            "batch/v1=off",
+            "api/all=false",
+        ] {
             assert_eq!(outcome(switches).errors.len(), 1, "{switches}");
         }
         assert_eq!(outcome("api/all=false,v1=true").errors, [""; 0]);
-    }
-
-    #[test]
-    fn unknown_alpha_or_beta_version_can_be_turned_off_while_none_is_on() {
-        let harmless = outcome("api/ga,autoscaling/v2beta2=false,settings.k8s.io/v1alpha1=false");
-        assert_eq!(harmless.errors, [""; 0]);
-        assert_eq!(harmless.warnings.len(), 2);
-
-        for enabled in ["api/all", "api/beta", "storage.k8s.io/v1beta1"] {
-            assert_eq!(outcome(&format!("storage/v1beta1=false,{enabled}")).errors.len(), 1, "{enabled}");
-        }
     }
 }

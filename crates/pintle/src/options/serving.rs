@@ -1,5 +1,4 @@
-//! Flags of the HTTPS port. Invalid directives for browsers are skipped with a warning: no access depends on them,
-//! or skipping them allows less.
+//! Flags of the HTTPS port.
 
 use super::{OptionErrors, tls};
 use crate::flags::{FlagValues, flagz};
@@ -24,9 +23,9 @@ pub(super) fn read(
         share_port: flags.bool("permit-port-sharing"),
         disable_http2: flags.bool("disable-http2-serving"),
         key_exchanges: errors.take(tls::key_exchanges(&flags.ints("tls-curve-preferences"), warnings)),
-        strict_transport_security: strict_transport_security(flags, warnings),
-        cors_origins: cors_origins(flags, warnings),
-        concurrency: super::concurrency::read(flags, errors, warnings),
+        strict_transport_security: strict_transport_security(flags, errors),
+        cors_origins: cors_origins(flags, errors),
+        concurrency: super::concurrency::read(flags, errors),
     }
 }
 
@@ -40,7 +39,7 @@ fn advertise_port(flags: &FlagValues) -> Result<Option<u16>, String> {
 }
 
 /// Upstream: options.validateHSTSDirectives
-fn strict_transport_security(flags: &FlagValues, warnings: &mut Vec<String>) -> Option<HeaderValue> {
+fn strict_transport_security(flags: &FlagValues, errors: &mut OptionErrors) -> Option<HeaderValue> {
     const FLAG: &str = "strict-transport-security-directives";
 
     let mut directives = Vec::new();
@@ -50,8 +49,8 @@ fn strict_transport_security(flags: &FlagValues, warnings: &mut Vec<String>) -> 
         if is_age || directive == "includeSubDomains" || directive == "preload" {
             directives.push(directive);
         } else {
-            warnings.push(format!(
-                "--{FLAG}: {directive:?} is ignored; use max-age=SECONDS, includeSubDomains or preload"
+            errors.add(format!(
+                "--{FLAG}: {directive:?} is invalid; use max-age=SECONDS, includeSubDomains or preload"
             ));
         }
     }
@@ -62,12 +61,12 @@ fn strict_transport_security(flags: &FlagValues, warnings: &mut Vec<String>) -> 
     Some(HeaderValue::try_from(directives.join("; ")).expect("each directive is valid in a header"))
 }
 
-fn cors_origins(flags: &FlagValues, warnings: &mut Vec<String>) -> Arc<[Regexp]> {
+fn cors_origins(flags: &FlagValues, errors: &mut OptionErrors) -> Arc<[Regexp]> {
     let mut origins = Vec::new();
     for pattern in flags.list("cors-allowed-origins") {
         match origin_pattern(&pattern) {
             Ok(origin) => origins.push(origin),
-            Err(why) => warnings.push(format!("--cors-allowed-origins: {pattern:?} is ignored: {why}")),
+            Err(why) => errors.add(format!("--cors-allowed-origins: {pattern:?} is invalid: {why}")),
         }
     }
     origins.into()
@@ -94,25 +93,24 @@ mod tests {
     use super::*;
 
     fn serving(word: &str) -> (ServingConfig, Vec<String>) {
-        let mut warnings = Vec::new();
-        let config =
-            read(&FlagValues::from_words(&[word]).unwrap(), &mut OptionErrors::default(), &mut warnings);
-        (config, warnings)
+        let mut errors = OptionErrors::default();
+        let config = read(&FlagValues::from_words(&[word]).unwrap(), &mut errors, &mut Vec::new());
+        (config, errors.0)
     }
 
     #[test]
-    fn invalid_directives_are_skipped() {
-        let (config, warnings) =
+    fn invalid_directives_are_errors() {
+        let (config, errors) =
             serving("--strict-transport-security-directives=max-age=60,,always,max-age=1=2,preload");
         assert_eq!(config.strict_transport_security.unwrap(), "max-age=60; preload");
-        assert_eq!(warnings.len(), 3, "{warnings:?}");
+        assert_eq!(errors.len(), 3, "{errors:?}");
     }
 
     #[test]
-    fn origins_that_are_invalid_or_not_pinned_are_skipped() {
-        let (config, warnings) = serving(r"--cors-allowed-origins=.*,//a\.io,a\.io$,,^($,//a\.io(:|$)");
+    fn origins_that_are_invalid_or_not_pinned_are_errors() {
+        let (config, errors) = serving(r"--cors-allowed-origins=.*,//a\.io,a\.io$,,^($,//a\.io(:|$)");
         let sources: Vec<&str> = config.cors_origins.iter().map(Regexp::source).collect();
         assert_eq!(sources, [r"//a\.io(:|$)"]);
-        assert_eq!(warnings.len(), 5, "{warnings:?}");
+        assert_eq!(errors.len(), 5, "{errors:?}");
     }
 }

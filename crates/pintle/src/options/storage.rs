@@ -38,7 +38,7 @@ pub(super) fn read(
     StorageOptions {
         overrides: overrides::read(flags, &backend, errors, warnings),
         backend,
-        uncached_prefixes: watch_cache_sizes::read(flags, warnings),
+        uncached_prefixes: watch_cache_sizes::read(flags, errors, warnings),
         prefix: storage_prefix(flags.text("etcd-prefix")),
         stored_as: stored_as(flags, errors, warnings),
         compaction_interval: errors.take(duration(flags, "etcd-compaction-interval")),
@@ -89,7 +89,7 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
 
 fn history(flags: &FlagValues, errors: &mut OptionErrors) -> HistorySetting {
     const FLAG: &str = "embedded-storage-history-retention";
-    let retention = flags.has(FLAG).then(|| errors.take(duration(flags, FLAG)));
+    let retention = flags.has(FLAG).then(|| flags.own_duration(FLAG));
     HistorySetting::new(retention, errors.take(bytes(flags, "embedded-storage-history-max-bytes")))
 }
 

@@ -134,10 +134,6 @@ pub(crate) fn cipher_suites(
 pub(super) fn key_exchanges(numbers: &[i32], warnings: &mut Vec<String>) -> Result<Vec<u16>, String> {
     const FLAG: &str = "--tls-curve-preferences";
     let choice = format!("supported: {KEY_EXCHANGES:?}");
-    // Earlier releases accepted it as the zero value of the flag.
-    if numbers == [0] {
-        return Ok(Vec::new());
-    }
 
     let mut supported = Vec::new();
     for (index, number) in numbers.iter().enumerate() {

@@ -29,6 +29,15 @@ pub struct RuntimeConfig {
     pub serves_named: bool,
 }
 
+/// Which Kubernetes versions have an API that the served one lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OtherRelease {
+    /// The API was removed. kube-apiserver ignores its key.
+    Earlier,
+    /// The API comes later. kube-apiserver refuses its key.
+    Later,
+}
+
 /// Key of `--runtime-config` that selects nothing.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RuntimeConfigKeyError {
@@ -91,17 +100,6 @@ impl RuntimeConfig {
         self.keys.get(&of_resource).or(self.keys.get(&of_version)).copied()
     }
 
-    /// Whether an API may be on that an invalid `key` is meant for. Alpha and beta versions are off unless a
-    /// key turns them on.
-    pub fn may_enable(&self, key: &str) -> bool {
-        if stage(key) == GA {
-            return true;
-        }
-
-        let enables_unstable = |key: &str| key == ALL || stage(key) != GA;
-        self.keys.iter().any(|(key, is_enabled)| *is_enabled && enables_unstable(key))
-    }
-
     /// Whether a server with these gates serves a built-in resource in this version: its Kubernetes version has it, the
     /// flag enables it, and the gate that it needs is on.
     pub fn serves(&self, gates: FeatureGates, group: &str, version: &str, plural: &str) -> bool {
@@ -137,28 +135,30 @@ impl RuntimeConfig {
     }
 
     /// Keys that turn on nothing, because only other Kubernetes versions than `release` have what they name.
-    pub fn keys_of_other_releases(&self, release: KubernetesVersion) -> Vec<&str> {
-        let is_of_other_release = |key: &&str| {
-            let mut is_known = false;
+    pub fn keys_of_other_releases(&self, release: KubernetesVersion) -> Vec<(&str, OtherRelease)> {
+        let other_release = |key: &str| {
+            let mut found = None;
             for resource in catalog_of(release).resources() {
                 for version in &resource.versions {
                     let of_version = format!("{}/{}", resource.group, version.name);
-                    if *key != of_version && *key != format!("{of_version}/{}", resource.names.plural) {
+                    if key != of_version && key != format!("{of_version}/{}", resource.names.plural) {
                         continue;
                     }
 
                     let is_selected = self.selected(resource, release).contains(&version.name.as_str());
                     if is_selected || version.lifecycle.exists_in(release) {
-                        return false;
+                        return None;
                     }
-                    is_known = true;
+                    let is_removed = version.lifecycle.is_removed(release);
+                    found =
+                        found.max(Some(if is_removed { OtherRelease::Earlier } else { OtherRelease::Later }));
                 }
             }
-            is_known
+            found
         };
 
         let enabled = self.keys.iter().filter(|(_, is_enabled)| **is_enabled).map(|(key, _)| key.as_str());
-        enabled.filter(is_of_other_release).collect()
+        enabled.filter_map(|key| Some((key, other_release(key)?))).collect()
     }
 
     /// Gate without which a built-in resource is served in no version.
@@ -308,11 +308,11 @@ mod tests {
 
         let mut named = config(&[(STABLE, true), ("admissionregistration.k8s.io/v1", true)]);
         assert_eq!(policy_versions(&named), [""; 0]);
-        assert_eq!(named.keys_of_other_releases(KubernetesVersion::new(35)), [STABLE]);
+        assert_eq!(named.keys_of_other_releases(KubernetesVersion::new(35)), [(STABLE, OtherRelease::Later)]);
 
         named.serves_named = true;
         assert_eq!(policy_versions(&named), ["v1"]);
-        assert_eq!(named.keys_of_other_releases(KubernetesVersion::new(35)), [""; 0]);
+        assert_eq!(named.keys_of_other_releases(KubernetesVersion::new(35)), []);
     }
 
     #[test]

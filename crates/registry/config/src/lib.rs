@@ -5,7 +5,7 @@
 mod api_enablement;
 mod settings;
 
-pub use api_enablement::{RuntimeConfig, RuntimeConfigKeyError};
+pub use api_enablement::{OtherRelease, RuntimeConfig, RuntimeConfigKeyError};
 pub use pintle_catalog::feature_gates::{FeatureGates, Gate, GateFlag, default_gates};
 pub use settings::{
     AdmissionConfig, AggregationConfig, AllowedHost, ArchiveConfig, AuditConfig, AuditDelivery,

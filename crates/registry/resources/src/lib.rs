@@ -29,7 +29,7 @@ pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd};
 pub use openapi::{
     Document, DocumentReader, Documents, Encoding, ExtensionDocuments, Index, OpenApiGenerator,
 };
-pub use peers::{PeerClient, PeerError, PeerKey, Peers, ServedBy};
+pub use peers::{PeerClient, PeerError, PeerKey, PeerSettingsError, Peers, ServedBy};
 pub use placements::Placements;
 pub use served::{CustomGroups, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};
 pub use storage_errors::{cache_status, no_memory_status, storage_status, stored_status, undecodable_status};

@@ -52,7 +52,8 @@ pub fn test_server(
             audit: Default::default(),
         },
         flows: Flows::new(config.serving.concurrency),
-        apis: Apis::new(&config, &cache, &services, aggregation.expect("default settings are valid")),
+        apis: Apis::new(&config, &cache, &services, aggregation.expect("default settings are valid"))
+            .expect("default settings are valid"),
         storage: ServerStorage::new(storage, cache, encryption, config.expiry),
         network: Network {
             address: config.bind_address,

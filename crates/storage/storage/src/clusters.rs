@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// Position of a cluster in [`StorageClusters`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -88,12 +87,11 @@ pub struct StorageClusters {
 struct Cluster {
     storage: Arc<dyn Storage>,
     was_replaced: bool,
-    is_abandoned: Arc<watch::Sender<bool>>,
 }
 
 impl Cluster {
     fn new(storage: Arc<dyn Storage>) -> Cluster {
-        Cluster { storage, was_replaced: false, is_abandoned: Arc::new(watch::Sender::new(false)) }
+        Cluster { storage, was_replaced: false }
     }
 }
 
@@ -126,9 +124,6 @@ impl StorageClusters {
     /// there yet: the watch cache knows its placement.
     pub fn index_of(&self, prefix: &str) -> ClusterIndex {
         match self.overrides.get(prefix) {
-            Some(&cluster) if is_custom_prefix(prefix) && self.is_abandoned(cluster) => {
-                return ClusterIndex::MAIN;
-            }
             Some(&cluster) => return cluster,
             None if !is_custom_prefix(prefix) => return ClusterIndex::MAIN,
             None => {}
@@ -141,28 +136,7 @@ impl StorageClusters {
     /// The overrides of custom resources and of their groups.
     pub fn custom_overrides(&self) -> impl Iterator<Item = (&str, ClusterIndex)> {
         let all = self.overrides.iter().map(|(prefix, cluster)| (prefix.as_str(), *cluster));
-        all.filter(|(prefix, cluster)| is_custom_prefix(prefix) && !self.is_abandoned(*cluster))
-    }
-
-    /// Takes the effect from the overrides of a cluster that can't be used, also in all clones. Returns false, and
-    /// does nothing, if it has built-in resources: no record would keep their objects from seeming deleted.
-    pub fn abandon(&self, cluster: ClusterIndex) -> bool {
-        if self.has_built_in_resources(cluster) {
-            return false;
-        }
-
-        self.clusters[cluster.0].is_abandoned.send_replace(true);
-        true
-    }
-
-    /// Waits until the cluster is [abandoned](Self::abandon).
-    pub async fn abandoned(&self, cluster: ClusterIndex) {
-        let mut changes = self.clusters[cluster.0].is_abandoned.subscribe();
-        changes.wait_for(|is_abandoned| *is_abandoned).await.expect("`self` has the sender");
-    }
-
-    fn is_abandoned(&self, cluster: ClusterIndex) -> bool {
-        *self.clusters[cluster.0].is_abandoned.borrow()
+        all.filter(|(prefix, _)| is_custom_prefix(prefix))
     }
 
     /// The cluster that has the resource with this prefix.
@@ -173,7 +147,7 @@ impl StorageClusters {
     /// Whether any resource is stored in the cluster. That of an override without effect has none.
     pub fn is_used(&self, cluster: ClusterIndex) -> bool {
         let has_override = self.overrides.values().any(|used| *used == cluster);
-        cluster == ClusterIndex::MAIN || (has_override && !self.is_abandoned(cluster))
+        cluster == ClusterIndex::MAIN || has_override
     }
 
     /// Whether the cluster has any resource that is not custom.
@@ -221,7 +195,7 @@ impl StorageClusters {
         let (storage, index, _) = select_all(replacements).await;
 
         let mut successors = self.clone();
-        successors.clusters[index] = Cluster { storage, was_replaced: true, ..self.clusters[index].clone() };
+        successors.clusters[index] = Cluster { storage, was_replaced: true };
         successors
     }
 

@@ -10,9 +10,7 @@ pub struct ClientsReport {
     pub server: String,
     /// Host name and listening address, which tell the servers apart.
     pub instance: String,
-    /// Whether the storage is in the server's process, so that the cluster has no other API server. Earlier releases
-    /// don't send it.
-    #[serde(default)]
+    /// Whether the storage is in the server's process, so that the cluster has no other API server.
     pub standalone: bool,
     /// Time that the accounts cover.
     pub seconds: f64,

@@ -46,18 +46,6 @@ different Leases, so each controller could have two leaders. */}}
 {{- end }}
 {{- end }}
 
-{{/* Not empty if the servers get --balance-connections. Releases before 0.2.0 don't start with it. During an upgrade the
-servers have their own image, which may be one of those, unless its tag is a version from 0.2.0 up to the chart's. */}}
-{{- define "pintle.apiserver.balancesConnections" -}}
-{{- $apiserver := .Values.apiserver }}
-{{- $ownTag := toString ($apiserver.imageTag | default "") }}
-{{- $mayBeEarlier := or $ownTag $apiserver.imageDigest (hasPrefix "0.1." (toString .Values.image.tag)) }}
-{{- if and (regexMatch `^[0-9]+\.[0-9]+\.[0-9]+$` $ownTag) (not $apiserver.imageDigest) }}
-{{- $mayBeEarlier = not (semverCompare (printf ">=0.2.0, <=%s" .Chart.AppVersion) $ownTag) }}
-{{- end }}
-{{- if and (ne (toString $apiserver.balanceConnections) "false") (not $mayBeEarlier) }}true{{ end }}
-{{- end }}
-
 {{/* Not empty if an autoscaler sets the number of servers. It must not start servers that have to be stopped. */}}
 {{- define "pintle.apiserver.isAutoscaled" -}}
 {{- if and (.Values.apiserver.autoscaling).enabled .Values.apiserver.replicas (not (include "pintle.isRestoring" .)) }}true{{ end }}

@@ -60,7 +60,7 @@
 {{- $_ := set $flags "encryption-provider-config" "/etc/pintle/encryption/config" }}
 {{- $_ := set $flags "encryption-provider-config-automatic-reload" true }}
 {{- end }}
-{{- if include "pintle.apiserver.balancesConnections" . }}
+{{- if ne (toString .Values.apiserver.balanceConnections) "false" }}
 {{- $_ := set $flags "balance-connections" true }}
 {{- end }}
 {{- if $apiserver.crlConfigMap }}

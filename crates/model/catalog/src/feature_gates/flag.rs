@@ -1,23 +1,12 @@
 //! From the settings of `--feature-gates` to the gates that a server runs with.
 //!
-//! kube-apiserver does not start with an unknown gate, a changed locked gate or a disabled dependency. Here they are
-//! warnings, so that a command line keeps working after Kubernetes has locked or removed one of its gates. Only a
-//! setting without which the server would be less secure stops the start.
+//! As in kube-apiserver, an unknown gate, a changed locked gate and a disabled dependency are errors. So is a gate that is
+//! set by name to a state that this server does not implement.
 
 use super::history::{History, Stage};
 use super::{FeatureGates, Gate, Support, default_gates};
 use pintle_meta::EffectiveVersion;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Gates that stay enabled without their dependencies, because the server would be less secure without them.
-const PROTECTIVE: [Gate; 1] = [Gate::DRAResourceClaimGranularStatusAuthorization];
-
-/// Gates that administrators disable to withhold a privilege, and what users can do once the gate is locked.
-const PRIVILEGES: [(Gate, &str); 3] = [
-    (Gate::DRAAdminAccess, "ResourceClaims can set `adminAccess`"),
-    (Gate::ProcMountType, "containers can set `procMount: Unmasked`"),
-    (Gate::UserNamespacesSupport, "pods can set `hostUsers: false`, which relaxes pod security"),
-];
 
 /// Gates that add resources which this server lacks in some version. A component with such a gate waits for their lists.
 const WITH_RESOURCES: [Gate; 3] = [Gate::CompositePodGroup, Gate::EvictionRequestAPI, Gate::GenericWorkload];
@@ -34,9 +23,9 @@ pub struct GateFlag {
 pub struct ResolvedGates {
     /// The gates that the server runs with.
     pub gates: FeatureGates,
-    /// Settings that do not have the effect that they have in kube-apiserver.
+    /// Settings without effect that were not asked for by name, or that no client can notice.
     pub warnings: Vec<String>,
-    /// Settings that can not be honored, and that it would be less secure to ignore. The server must not start.
+    /// Settings that can not be honored. The server must not start.
     pub errors: Vec<String>,
 }
 
@@ -56,12 +45,12 @@ impl GateFlag {
     pub fn resolve(&self, version: EffectiveVersion) -> ResolvedGates {
         let mut resolved = ResolvedGates { gates: default_gates(version), ..ResolvedGates::default() };
         for name in &self.unknown {
-            resolved.warn_unknown(name);
+            resolved.refuse_unknown(name);
         }
 
         for &gate in Gate::ALL {
             if let Some(is_enabled) = self.setting(gate, version) {
-                resolved.apply(gate, is_enabled);
+                resolved.apply(gate, is_enabled, self.known.contains_key(&gate));
             }
         }
 
@@ -69,7 +58,10 @@ impl GateFlag {
             if resolved.gates.is_enabled(gate)
                 && let Some(dependency) = self.disabled_dependency(gate, version)
             {
-                resolved.handle_disabled_dependency(gate, dependency);
+                let (name, dependency) = (gate.name(), dependency.name());
+                resolved.errors.push(format!(
+                    "{name} depends on {dependency}, which is disabled; set {dependency}=true or {name}=false"
+                ));
             }
         }
         resolved
@@ -106,25 +98,14 @@ impl GateFlag {
 }
 
 impl ResolvedGates {
-    fn apply(&mut self, gate: Gate, is_enabled: bool) {
+    fn apply(&mut self, gate: Gate, is_enabled: bool, is_named: bool) {
         let name = gate.name();
         let history = History::of(gate);
         let version = self.gates.version();
         let is_locked = history.last_until(self.gates.effective_version()).is_some_and(|spec| spec.is_locked);
 
-        if is_locked
-            && !is_enabled
-            && let Some((_, privilege)) = PRIVILEGES.iter().find(|(other, _)| *other == gate)
-        {
-            self.errors.push(format!(
-                "{name}=false can not be honored: Kubernetes {version} has locked the gate, so \
-                 {privilege}; forbid that with a ValidatingAdmissionPolicy, and remove the setting"
-            ));
-            return;
-        }
-
         let Some(spec) = history.at(self.gates.effective_version()) else {
-            self.warn_unknown(name);
+            self.refuse_unknown(name);
             return;
         };
         let is_default = is_enabled == spec.default;
@@ -148,31 +129,19 @@ impl ResolvedGates {
             }
             Support::Locked | Support::Missing | Support::AlwaysOn | Support::Internal => return,
         };
-        self.warnings.push(format!("{name}={is_enabled} has no effect: {ignored_because}"));
-    }
-
-    fn warn_unknown(&mut self, name: &str) {
-        let version = self.gates.version();
-        self.warnings.push(format!("{name} has no effect: Kubernetes {version} has no such gate"));
-    }
-
-    fn handle_disabled_dependency(&mut self, gate: Gate, dependency: Gate) {
-        let name = gate.name();
-        let dependency = dependency.name();
-
-        if PROTECTIVE.contains(&gate) {
-            self.warnings.push(format!(
-                "{name} stays enabled, although it depends on {dependency}, which is disabled"
+        if is_named && !is_default && support != Support::Internal {
+            self.errors.push(format!(
+                "{name}={is_enabled} can not be honored: {ignored_because}; remove the setting"
             ));
-            return;
+        } else {
+            self.warnings.push(format!("{name}={is_enabled} has no effect: {ignored_because}"));
         }
+    }
 
-        self.gates = self.gates.with(gate, false);
-        if gate.definition().support == Support::Elsewhere {
-            return;
-        }
-        self.warnings.push(format!(
-            "{name} is disabled, because it depends on {dependency}; set {dependency}=true or {name}=false"
+    fn refuse_unknown(&mut self, name: &str) {
+        let version = self.gates.version();
+        self.errors.push(format!(
+            "unrecognized feature gate: {name}; Kubernetes {version} has no such gate, so remove it"
         ));
     }
 }

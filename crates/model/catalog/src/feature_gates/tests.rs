@@ -43,32 +43,31 @@ fn defaults_and_gates_of_other_components_cause_no_warning() {
 }
 
 #[test]
-fn settings_without_effect_cause_a_warning_and_change_nothing() {
-    for (name, is_enabled) in [
-        ("Nonsense", true),
-        ("SidecarContainers", false),
-        ("CBORServingAndStorage", true),
-        ("StructuredAuthenticationConfigurationJWKSMetrics", true),
-        ("OpenAPIEnums", false),
-        ("APIServingWithRoutine", true),
-    ] {
-        let resolved = resolve(&[(name, is_enabled)]);
+fn settings_that_change_nothing_for_clients_cause_a_warning() {
+    for name in ["StructuredAuthenticationConfigurationJWKSMetrics", "APIServingWithRoutine"] {
+        let resolved = resolve(&[(name, true)]);
 
-        assert_eq!(resolved.gates, FeatureGates::default(), "{name}");
+        assert_eq!((resolved.gates, resolved.errors.len()), (FeatureGates::default(), 0), "{name}");
         assert!(matches!(&resolved.warnings[..], [only] if only.starts_with(name)), "{resolved:?}");
     }
+
+    let resolved = resolve(&[("AllAlpha", true), ("AllBeta", true)]);
+    assert_eq!(resolved.errors, [""; 0]);
+    assert!(resolved.warnings.iter().any(|warning| warning.starts_with("CBORServingAndStorage")));
 }
 
 #[test]
-fn disabling_a_locked_privilege_is_an_error() {
-    for name in ["DRAAdminAccess", "ProcMountType", "UserNamespacesSupport"] {
-        let resolved = resolve(&[(name, false)]);
-        assert!(matches!(&resolved.errors[..], [only] if only.starts_with(name)), "{resolved:?}");
-        assert_eq!(resolve(&[(name, true)]).errors, [""; 0]);
+fn settings_that_can_not_be_honored_are_errors() {
+    for (name, is_enabled) in [
+        ("Nonsense", true),
+        ("SidecarContainers", false),
+        ("ProcMountType", false),
+        ("CBORServingAndStorage", true),
+        ("OpenAPIEnums", false),
+    ] {
+        let resolved = resolve(&[(name, is_enabled)]);
+        assert!(matches!(&resolved.errors[..], [only] if only.contains(name)), "{resolved:?}");
     }
-
-    let others = [("AllAlpha", true), ("AllBeta", false), ("SidecarContainers", false), ("Nonsense", false)];
-    assert_eq!(resolve(&others).errors, [""; 0]);
 }
 
 #[test]
@@ -95,17 +94,14 @@ fn name_wins_over_stage_and_the_last_setting_wins() {
 }
 
 #[test]
-fn gate_is_disabled_with_its_dependencies() {
+fn gate_needs_its_dependencies() {
     // It needs GangScheduling, which needs GenericWorkload.
     let resolved = resolve(&[("WorkloadAwarePreemption", true), ("GangScheduling", true)]);
-    assert_eq!(resolved.gates, FeatureGates::default());
-    let warning = "WorkloadAwarePreemption is disabled, because it depends on GenericWorkload";
-    assert!(matches!(&resolved.warnings[..], [only] if only.starts_with(warning)), "{resolved:?}");
+    let error = "WorkloadAwarePreemption depends on GenericWorkload, which is disabled";
+    assert!(resolved.errors.iter().any(|found| found.starts_with(error)), "{resolved:?}");
 
     let resolved = resolve(&[("DRAResourceClaimDeviceStatus", false)]);
-    assert!(!resolved.gates.is_enabled(Gate::DRADeviceBindingConditions));
-    assert!(resolved.gates.is_enabled(Gate::DRAResourceClaimGranularStatusAuthorization));
-    assert_eq!(resolved.warnings.len(), 2);
+    assert_eq!(resolved.errors.len(), 2, "{resolved:?}");
 }
 
 #[test]
@@ -129,44 +125,39 @@ fn defaults_follow_the_version() {
 
 #[test]
 fn gate_can_be_set_until_its_version_locks_it() {
-    let settings = [("DynamicResourceAllocation", false), ("ProcMountType", false)];
+    let settings = [("ProcMountType", false)];
 
-    let old = resolve_as(34, &settings);
+    let old = resolve_as(35, &settings);
     assert_eq!(old.errors, [""; 0]);
-    for gate in [Gate::DynamicResourceAllocation, Gate::DRAPrioritizedList, Gate::ProcMountType] {
-        assert!(!old.gates.is_enabled(gate), "{gate:?}");
-    }
+    assert!(!old.gates.is_enabled(Gate::ProcMountType));
 
-    let new = resolve_as(35, &settings);
-    assert!(new.gates.is_enabled(Gate::DRAPrioritizedList) && !new.gates.is_enabled(Gate::ProcMountType));
-    let warning =
-        "DynamicResourceAllocation=false has no effect: Kubernetes 1.35 has locked the gate to its default";
-    assert_eq!(new.warnings, [warning]);
+    let error = "ProcMountType=false can not be honored: Kubernetes 1.36 has locked the gate to its default; remove the setting";
+    assert_eq!(resolve_as(36, &settings).errors, [error]);
 }
 
 #[test]
 fn version_knows_neither_later_nor_removed_gates() {
     let settings = [("GenericWorkload", true), ("LoadBalancerIPMode", true)];
 
-    let old = resolve_as(34, &settings);
-    assert!(!old.gates.is_enabled(Gate::GenericWorkload));
-    assert_eq!(old.warnings, ["GenericWorkload has no effect: Kubernetes 1.34 has no such gate"]);
-
-    let new = resolve_as(35, &settings);
-    assert!(new.gates.is_enabled(Gate::GenericWorkload));
-    assert_eq!(new.warnings, ["LoadBalancerIPMode has no effect: Kubernetes 1.35 has no such gate"]);
+    for (minor, unknown) in [(34, "GenericWorkload"), (35, "LoadBalancerIPMode")] {
+        let errors = resolve_as(minor, &settings).errors;
+        assert!(
+            matches!(&errors[..], [only] if only.contains(&format!("feature gate: {unknown};"))),
+            "{errors:?}"
+        );
+    }
 }
 
 #[test]
-fn gate_whose_api_a_version_has_replaced_stays_off_with_a_warning() {
+fn gate_whose_api_a_version_has_replaced_is_an_error() {
     let settings = [("GenericWorkload", true)];
     assert!(resolve_as(36, &settings).gates.is_enabled(Gate::GenericWorkload));
 
-    let resolved = resolve_as(37, &settings);
-    let warning =
-        "GenericWorkload=true has no effect: the feature is not implemented as Kubernetes 1.37 has it";
-    assert_eq!(resolved.warnings, [warning]);
-    assert!(!resolved.gates.is_enabled(Gate::GenericWorkload));
+    let errors = resolve_as(37, &settings).errors;
+    assert!(
+        matches!(&errors[..], [only] if only.contains("not implemented as Kubernetes 1.37 has it")),
+        "{errors:?}"
+    );
 }
 
 #[test]

@@ -155,9 +155,7 @@ fn impersonation(user: &User) -> Result<HeaderMap, SettingError> {
     if !user.as_user.is_empty() {
         fields.push(("impersonate-user".to_owned(), &user.as_user));
     } else if !fields.is_empty() {
-        // client-go rejects such a file, but earlier releases started with it.
-        tracing::warn!("kubeconfig file has as-uid, as-groups or as-user-extra without as; ignoring them");
-        fields.clear();
+        return Err(SettingError::ImpersonationWithoutUser);
     }
 
     let mut headers = HeaderMap::new();

@@ -128,7 +128,7 @@ impl ApiEndpoint {
         };
         if let Some(path) = &flags.token_file {
             // The path is not shown, as it may be the token itself.
-            let token = std::fs::read_to_string(path);
+            let token = pintle_input::file::read(path);
             let token = token.map_err(|error| EndpointError::Invalid(format!("--token-file: {error}")))?;
             user.token = token.trim().to_owned();
         }
@@ -142,12 +142,6 @@ impl ApiEndpoint {
         mut user: Located<User>,
         connect_timeout: Duration,
     ) -> Result<ApiEndpoint, EndpointError> {
-        // kubectl rejects this combination, but earlier releases of pintle-load accepted it.
-        if cluster.entry.insecure_skip_tls_verify {
-            cluster.entry.certificate_authority.clear();
-            cluster.entry.certificate_authority_data.clear();
-        }
-
         read_pipes(&mut cluster, &mut user)?;
 
         // The first random number costs a tenth of a second of CPU time or more. On a busy machine, a server
@@ -296,7 +290,8 @@ fn read_pipes(cluster: &mut Located<Cluster>, user: &mut Located<User>) -> Resul
         let is_pipe = path.metadata().is_ok_and(|file| !file.is_file() && !file.is_dir());
         if is_pipe && data.is_empty() {
             let invalid = |reason: String| EndpointError::Invalid(format!("{}: {reason}", path.display()));
-            let content = std::fs::read(&path).map_err(|error| invalid(error.to_string()))?;
+            let content =
+                pintle_input::file::read_text_or_bytes(&path).map_err(|error| invalid(error.to_string()))?;
             if content.is_empty() {
                 return Err(invalid("the file is empty".to_owned()));
             }
@@ -312,16 +307,6 @@ fn with_user(
     cluster: &Cluster,
     mut user: Located<User>,
 ) -> Result<Kubeconfig, SettingError> {
-    // kubectl rejects this, but earlier releases of pintle-load accepted it.
-    if user.entry.has_certificate()
-        && user.entry.client_key.is_empty()
-        && user.entry.client_key_data.is_empty()
-    {
-        tracing::warn!("kubeconfig file has a client-certificate without a client-key; ignoring it");
-        user.entry.client_certificate.clear();
-        user.entry.client_certificate_data.clear();
-    }
-
     let User { token, token_file, username, .. } = &user.entry;
     let overrides_plugin =
         user.entry.has_certificate() || [token, token_file, username].iter().any(|text| !text.is_empty());

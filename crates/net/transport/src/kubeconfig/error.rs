@@ -50,6 +50,10 @@ pub(super) enum SettingError {
     // The user.
     #[error(transparent)]
     ControlCharacters(#[from] ControlCharacters),
+    #[error("client-certificate needs client-key or client-key-data")]
+    CertificateWithoutKey,
+    #[error("as-uid, as-groups and as-user-extra need `as`")]
+    ImpersonationWithoutUser,
     #[error("as-user-extra: {0}")]
     ExtraKey(InvalidHeaderName),
     #[error("impersonation: {0}")]

@@ -142,15 +142,13 @@ fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, SettingError> {
         insecure_skip_tls_verify: fields.flag("insecure-skip-tls-verify")?,
         tls_server_name: fields.text("tls-server-name")?,
         proxy_url: fields.text("proxy-url")?,
-        // Files of earlier releases may have any value here, and compression is no matter of security.
-        disable_compression: matches!(fields.flag("disable-compression"), Ok(true)),
+        disable_compression: fields.flag("disable-compression")?,
         exec_config: of_exec.map_or(Value::Null, |extension| extension["extension"].clone()),
     })
 }
 
 fn context(fields: &mut Fields<'_>) -> Result<Context, SettingError> {
-    // Files of earlier releases may have any value here.
-    let namespace = fields.text("namespace").unwrap_or_default();
+    let namespace = fields.text("namespace")?;
     Ok(Context { cluster: fields.text("cluster")?, user: fields.text("user")?, namespace })
 }
 

@@ -181,6 +181,9 @@ impl Kubeconfig {
                 &user.client_certificate_data,
             )?;
             self.files.key = pem(directory, "client-key", &user.client_key, &user.client_key_data)?;
+            if self.files.key.is_none() {
+                return Err(SettingError::CertificateWithoutKey);
+            }
         }
         Ok(Kubeconfig { credentials: Credentials::of(user, directory, cluster)?, ..self })
     }
@@ -219,7 +222,16 @@ impl Kubeconfig {
         let ServerUrl { url, user_info } = ServerUrl::parse(&cluster.server)?;
         let config = Kubeconfig::of_cluster(url, cluster, directory)?;
         let described = described(cluster, config.files.ca.as_ref());
+        let is_plain = config.server.scheme_str() != Some("https");
         let mut config = config.with_user(directory, user, described)?;
+        // As client-go, which sends the credentials of a user only over TLS.
+        if is_plain && !matches!(config.credentials.authorization, Authorization::None) {
+            tracing::warn!(
+                user = context.user,
+                "kubeconfig file has an http:// server; sending no credentials"
+            );
+            config.credentials.authorization = Authorization::None;
+        }
         if let Some(UserInfo { name, password }) = user_info {
             config.credentials.authorization = Authorization::Fixed(basic_authorization(&name, &password));
         }
@@ -425,7 +437,7 @@ mod tests {
 
     #[tokio::test]
     async fn token_is_sent_while_the_token_file_is_unreadable() {
-        let config = parse("server: a", "token: t, tokenFile: missing").unwrap();
+        let config = parse("server: 'https://a'", "token: t, tokenFile: missing").unwrap();
         assert_eq!(headers(&config).await.unwrap()["authorization"], "Bearer t");
     }
 
@@ -442,9 +454,15 @@ mod tests {
         assert_eq!(headers.len(), 5);
     }
 
+    #[test]
+    fn incomplete_user_is_an_error() {
+        assert!(parse("server: a", "as-groups: [b]").unwrap_err().contains("need `as`"));
+        assert!(parse("server: a", "client-certificate: b").unwrap_err().contains("needs client-key"));
+    }
+
     #[tokio::test]
-    async fn impersonation_without_a_user_is_ignored() {
-        let config = parse("server: a", "as-groups: [b]").unwrap();
+    async fn token_is_not_sent_without_tls() {
+        let config = parse("server: 'http://a'", "token: t").unwrap();
         assert!(headers(&config).await.unwrap().is_empty());
     }
 
@@ -459,7 +477,7 @@ mod tests {
         assert_eq!(headers(&config).await.unwrap()["authorization"], "Bearer t");
         assert!(!format!("{config:?}").contains("Bearer"));
 
-        let config = parse("server: a", "username: u, password: p").unwrap();
+        let config = parse("server: 'https://a'", "username: u, password: p").unwrap();
         assert_eq!(headers(&config).await.unwrap()["authorization"], "Basic dTpw");
     }
 

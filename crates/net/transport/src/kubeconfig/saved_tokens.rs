@@ -64,7 +64,7 @@ impl SavedTokens {
     /// Replaces the tokens, also in other entries that have the same ones.
     pub(super) fn replace(&self, old: &Tokens, new: &Tokens) -> io::Result<()> {
         let path = self.path()?;
-        let text = replaced(&fs::read_to_string(&path)?, &old.refresh, &new.refresh);
+        let text = replaced(&pintle_input::file::read(&path)?, &old.refresh, &new.refresh);
         let text = text.ok_or_else(|| io::Error::other("the token can't be replaced in the kubeconfig"))?;
 
         // A missing ID token only costs the next process a refresh.

@@ -70,7 +70,7 @@ impl TokenFile {
     }
 
     fn read_blocking(&self) -> Result<HeaderValue, TokenFileError> {
-        let text = std::fs::read_to_string(&self.path)?;
+        let text = pintle_input::file::read(&self.path)?;
         let token = text.trim();
         if token.is_empty() {
             return Err(TokenFileError::Empty);

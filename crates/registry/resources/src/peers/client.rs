@@ -53,13 +53,16 @@ pub enum PeerError {
     WrongKind,
 }
 
-/// Why `--peer-ca-file` has no effect.
+/// Why `--peer-ca-file` can't be used.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum SettingsError {
-    #[error("the feature gate UnknownVersionInteroperabilityProxy is off")]
+pub enum PeerSettingsError {
+    /// Its feature gate is off.
+    #[error("it needs the feature gate UnknownVersionInteroperabilityProxy")]
     GateIsOff,
+    /// The peers could not authenticate this server.
     #[error("it needs --proxy-client-cert-file and --proxy-client-key-file")]
     NoClientCertificate,
+    /// A file is missing or invalid.
     #[error("{0}")]
     Tls(#[from] TlsError),
 }
@@ -68,13 +71,13 @@ pub(super) enum SettingsError {
 /// holds up no other request.
 ///
 /// Upstream: apiserver.BuildPeerProxy
-pub(super) fn http_client(config: &Config) -> Result<Option<HttpClient>, SettingsError> {
+pub(super) fn http_client(config: &Config) -> Result<Option<HttpClient>, PeerSettingsError> {
     let Some(ca) = &config.membership.peer_ca else { return Ok(None) };
     if !config.feature_gates.is_enabled(Gate::UnknownVersionInteroperabilityProxy) {
-        return Err(SettingsError::GateIsOff);
+        return Err(PeerSettingsError::GateIsOff);
     }
     if config.aggregation.identity.is_none() {
-        return Err(SettingsError::NoClientCertificate);
+        return Err(PeerSettingsError::NoClientCertificate);
     }
 
     let tls = client_tls(&config.aggregation, Some(ca.clone().into()), false)?;

@@ -16,7 +16,7 @@ mod merge;
 #[cfg(test)]
 mod tests;
 
-pub use client::{PeerClient, PeerError};
+pub use client::{PeerClient, PeerError, PeerSettingsError};
 
 use crate::served::ServedResources;
 use pintle_config::Config;
@@ -51,7 +51,7 @@ pub struct Peers {
 pub struct PeerKey {
     /// `None` until the peer is ready.
     pub address: Option<SocketAddr>,
-    /// Its [`Peers::own_resources`]; `None` for kube-apiserver and for earlier releases.
+    /// Its [`Peers::own_resources`]; `None` for kube-apiserver.
     pub resources: Option<String>,
     /// Its overrides of custom resources, separated by commas; `None` for servers that ignore placements.
     pub custom_overrides: Option<String>,
@@ -95,14 +95,12 @@ enum Discovery {
 }
 
 impl Peers {
-    /// No peer is known until [`sync`](Self::sync) is called. If the settings of the proxy are unusable, logs a
-    /// warning and does without it: earlier releases have started with them.
-    pub fn new(config: &Config, built_in: &ServedResources) -> Peers {
-        let http = client::http_client(config).unwrap_or_else(|error| {
-            tracing::warn!(%error, "--peer-ca-file has no effect; requests for resources of peers get 503");
-            None
-        });
-        Peers::with_client(http, built_in)
+    /// No peer is known until [`sync`](Self::sync) is called.
+    ///
+    /// # Errors
+    /// If the settings of the proxy are unusable.
+    pub fn new(config: &Config, built_in: &ServedResources) -> Result<Peers, PeerSettingsError> {
+        Ok(Peers::with_client(client::http_client(config)?, built_in))
     }
 
     fn with_client(http: Option<HttpClient>, built_in: &ServedResources) -> Peers {

@@ -139,7 +139,7 @@ pub(super) fn authentication(config: &Config) -> Value {
 /// more.
 fn read_bundle(path: &Path) -> Option<String> {
     let read = || -> Result<String, Box<dyn std::error::Error>> {
-        let text = std::fs::read(path)?;
+        let text = pintle_input::file::read_text_or_bytes(path)?;
         Ok(CertificateFile::bundle(&text)?.to_pem())
     };
 

@@ -119,7 +119,8 @@ fn loopback_user() -> User {
 fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, OidcError> {
     let mut certificates = String::new();
     if let Some(path) = &config.ca_file {
-        let bytes = std::fs::read(path).map_err(|error| OidcError::CaFile(path.clone(), error))?;
+        let bytes = pintle_input::file::read_text_or_bytes(path)
+            .map_err(|error| OidcError::CaFile(path.clone(), error))?;
         // Comments between the blocks may have any encoding.
         certificates = String::from_utf8_lossy(&bytes).into_owned();
     }

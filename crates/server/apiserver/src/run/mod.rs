@@ -105,6 +105,9 @@ pub enum StartError {
     /// The settings of an admission plugin are invalid.
     #[error("{0}")]
     Admission(#[from] AdmissionConfigError),
+    /// The settings of the proxy to other API servers are unusable.
+    #[error("--peer-ca-file: {0}")]
+    Peers(#[from] pintle_resources::PeerSettingsError),
     /// The audit policy or a backend is invalid.
     #[error("{0}")]
     Audit(#[from] AuditError),
@@ -224,7 +227,7 @@ async fn start_and_serve(
             audit,
         },
         flows: Flows::new(config.serving.concurrency),
-        apis: Apis::new(&config, &cache, &services, aggregation),
+        apis: Apis::new(&config, &cache, &services, aggregation)?,
         storage: ServerStorage::new(storage, cache, encryption, config.expiry),
         network: Network {
             address,
@@ -247,9 +250,6 @@ async fn start_and_serve(
     spawn(stale_series.run(Arc::clone(&server)).boxed());
     background::start(&server, &tasks, &halt);
     spawn(replacements.clone().reload_clusters(Arc::clone(&server.storage.cache)).boxed());
-    for cluster in server.storage.clusters.indexes() {
-        spawn(restart::unload_when_abandoned(Arc::clone(&server), cluster).boxed());
-    }
     spawn(left_behind::warn(Arc::clone(&server)).boxed());
 
     spawn(tls.clone().watch_files().boxed());

@@ -10,7 +10,7 @@ use super::connection_source::ConnectionSource;
 use super::{StartError, start_and_serve};
 use futures_util::future::join_all;
 use pintle_config::Config;
-use pintle_handlers::{Server, ShutdownSignals};
+use pintle_handlers::ShutdownSignals;
 use pintle_storage::{ClusterIndex, StorageClusters, Switchable};
 use pintle_telemetry::Exporter;
 use pintle_transport::ShutdownPhases;
@@ -68,12 +68,6 @@ async fn reload_when_replaced(cache: &WatchCache, cluster: ClusterIndex, storage
         cache.reload(cluster);
         storage.switch_to(successor);
     }
-}
-
-/// Stops reading a cluster when it is abandoned: a reload loads none that is unused.
-pub(super) async fn unload_when_abandoned(server: Arc<Server>, cluster: ClusterIndex) {
-    server.storage.clusters.abandoned(cluster).await;
-    server.storage.cache.reload(cluster);
 }
 
 /// Runs one server after the other, until `stopping.begun` is cancelled. `ready` is called for the first that

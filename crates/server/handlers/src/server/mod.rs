@@ -123,15 +123,18 @@ pub struct Apis {
 impl Apis {
     /// Serves the built-in resources; those of CRDs follow when they are synced. `services` finds the conversion
     /// webhooks that run behind Services.
+    ///
+    /// # Errors
+    /// If the settings for peers are unusable.
     pub fn new(
         config: &Config,
         cache: &WatchCache,
         services: &Arc<ClusterServices>,
         aggregation: Aggregation,
-    ) -> Apis {
+    ) -> Result<Apis, pintle_resources::PeerSettingsError> {
         let built_in = ServedResources::new(&config.runtime_config, config.feature_gates, Sources.now());
 
-        Apis {
+        Ok(Apis {
             crds: Crds::new(cache),
             placements: Placements::new(cache),
             conversions: Conversions::new(services, cache.caches()),
@@ -140,10 +143,10 @@ impl Apis {
             }),
             openapi: OpenApiGenerator::new(cache.caches(), config.build.commit),
             aggregation,
-            peers: Peers::new(config, &built_in),
+            peers: Peers::new(config, &built_in)?,
             served: ArcSwap::from_pointee(built_in),
             served_changes: watch::Sender::new(()),
-        }
+        })
     }
 }
 

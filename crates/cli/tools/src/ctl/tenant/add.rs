@@ -1,10 +1,7 @@
 //! `tenant add`. All checks come before the first change.
 
 use super::fence::LastCommand;
-use super::{
-    Access, access, change, find, get, grant_access, identity, page, read_rights, require_guarding_member,
-    status, value_of,
-};
+use super::{Access, access, change, find, get, grant_access, identity, page, read_rights, status, value_of};
 use crate::ctl::args::ConnectionArgs;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
 use crate::ctl::print::{bytes, outln};
@@ -64,7 +61,7 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     let mut connection = cluster.connect_any().await?;
     let last_command = LastCommand::read(&mut connection, name).await?;
     let rights = read_rights(&mut connection).await?;
-    check_state(&mut connection, &rights, name).await?;
+    check_state(&mut connection, name).await?;
     check_rights(&rights, name)?;
     let members = connection.member_list(WithoutQuorum::Fail).await?.members;
     check_certificate_names(cluster, flags, &members, name).await?;
@@ -170,7 +167,7 @@ async fn warn_of_weak_isolation(connection: &mut Connection, name: &str) -> Resu
     Ok(())
 }
 
-async fn check_state(connection: &mut Connection, rights: &Rights, name: &str) -> Result<(), Failure> {
+async fn check_state(connection: &mut Connection, name: &str) -> Result<(), Failure> {
     if let Some(command) = value_of(connection, closed_key(name)).await? {
         let command = String::from_utf8_lossy(&command);
         return Err(Failure::with_help(
@@ -181,9 +178,6 @@ async fn check_state(connection: &mut Connection, rights: &Rights, name: &str) -
                 printable(&command)
             ),
         ));
-    }
-    if rights.user(name).is_none() {
-        require_guarding_member(connection).await?;
     }
     Ok(())
 }
@@ -235,7 +229,8 @@ async fn check_certificate_names(
     let taken =
         |owner: &str| Err(failed(format!("{name} is the name of {owner}\nhelp: choose another name")));
     if let Some(path) = &flags.cert {
-        let pem = std::fs::read(path).map_err(|error| Failure::file(path, &error, "check --cert"))?;
+        let pem = pintle_input::file::read_text_or_bytes(path)
+            .map_err(|error| Failure::file(path, &error, "check --cert"))?;
         if pki::certificates(&pem).map_err(failed)?.first().is_some_and(|own| own.common_name == name) {
             return taken("the certificate in --cert");
         }
@@ -286,14 +281,16 @@ fn authority(flags: &ConnectionArgs, args: &AddArgs) -> Result<Authority, Failur
     let authority = Authority::load(issuer, &key, &args.cert_dir, help)?;
 
     // A member sees only the CAs in its own files.
-    let pem = std::fs::read(issuer).map_err(|error| Failure::file(issuer, &error, help))?;
+    let pem = pintle_input::file::read_text_or_bytes(issuer)
+        .map_err(|error| Failure::file(issuer, &error, help))?;
     if pki::certificates(&pem).map_err(failed)?.first().is_some_and(|ca| ca.issuer != ca.subject) {
         errln!(
             "warning: the CA is an intermediate one; make sure that --peer-trusted-ca-file has no CA above it"
         );
     }
     if let Some(own) = &flags.cert {
-        let own = std::fs::read(own).map_err(|error| Failure::file(own, &error, "check --cert"))?;
+        let own = pintle_input::file::read_text_or_bytes(own)
+            .map_err(|error| Failure::file(own, &error, "check --cert"))?;
         if !pki::is_signed_by(&String::from_utf8_lossy(&own), &String::from_utf8_lossy(&pem)) {
             errln!(
                 "warning: this CA has not signed --cert; if it is the CA for peers, the new certificate gives access to all keys"

@@ -175,26 +175,13 @@ async fn read_key(connection: &mut Connection, key: Bytes) -> Result<Option<KeyV
     Ok(connection.call(async |member| member.kv.range(request).await).await?.kvs.pop())
 }
 
-/// A member of 0.3 would not deny the keys of a closed tenant, nor hide those of a former one.
-async fn require_guarding_member(connection: &mut Connection) -> Result<(), Failure> {
-    if get(connection).await?.guards_tenants {
-        return Ok(());
-    }
-    Err(Failure::with_help(
-        format!("{} is of an earlier release, and would not guard the tenant's keys", connection.endpoint),
-        "name only upgraded members in --endpoints; if there is none, use the `pintle ctl` of that release",
-    ))
-}
-
 async fn status(connection: &mut Connection) -> Result<pb::StatusResponse, Failure> {
     connection.call(async |member| member.maintenance.status(pb::StatusRequest {}).await).await
 }
 
 async fn get(connection: &mut Connection) -> Result<GetResponse, Failure> {
     let explain = |status: tonic::Status| match status.code() {
-        tonic::Code::Unimplemented => {
-            tonic::Status::unimplemented("etcd and earlier releases have no tenants")
-        }
+        tonic::Code::Unimplemented => tonic::Status::unimplemented("etcd has no tenants"),
         _ => status,
     };
     connection.call(async |member| member.tenants.get(GetRequest {}).await.map_err(explain)).await

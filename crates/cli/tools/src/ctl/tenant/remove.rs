@@ -3,7 +3,7 @@
 use super::closed::Closed;
 use super::fence::{Fence, LastCommand};
 use super::owner::Owner;
-use super::{PROGRESS, change, find, page, read_rights, require_guarding_member, value_of};
+use super::{PROGRESS, change, find, page, read_rights, value_of};
 use crate::ctl::auth::call;
 use crate::ctl::cluster::{Cluster, Connection};
 use crate::ctl::print::outln;
@@ -18,7 +18,6 @@ use pintle_wire::pintle::tenants::change_request::Change;
 
 pub(super) async fn run(cluster: &Cluster, name: &str, is_confirmed: bool) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
-    require_guarding_member(&mut connection).await?;
     let last_command = LastCommand::read(&mut connection, name).await?;
     let owner = Owner::of(&mut connection, name).await?;
     if value_of(&mut connection, closed_key(name)).await?.is_none() {

@@ -7,15 +7,16 @@ use super::fence::{Fence, LastCommand};
 use super::owner::{Owner, removed_tenant};
 use super::{
     Access, PROGRESS, STEP_KEYS, access, change, find, grant_access, identity, page, prefix_permission,
-    read_rights, require_guarding_member, status,
+    read_rights, status,
 };
 use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::auth::call;
 use crate::ctl::cluster::{Cluster, Connection};
 use crate::ctl::print::{bytes, outln};
 use crate::ctl::prompt;
+use crate::ctl::request_error::RequestError;
 use bytes::Bytes;
-use pintle_archive::{Moment, Reader, Record, Selection, Target, Timestamp};
+use pintle_archive::{Moment, Reader, Record, Selection, Target};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, progress_bar};
@@ -23,7 +24,7 @@ use pintle_encryption::KeyName;
 use pintle_raftstore::node::tenants::{closed_key, id_prefix, removed_key};
 use pintle_raftstore::state_machine::auth::Rights;
 use pintle_storage::etcd::messages::txn_request;
-use pintle_storage::{Error, LeaseId, Op, Txn};
+use pintle_storage::{LeaseId, Op, Txn};
 use pintle_wire::authpb::Permission;
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::Tenant;
@@ -47,9 +48,9 @@ pub(in crate::ctl) struct RestoreArgs {
     /// Directory or s3:// URL of the archive
     #[arg(long, value_name = "URL", env = "PINTLE_ARCHIVE", hide_env_values = true)]
     from: String,
-    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, or '10m ago'
-    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse, required_unless_present = "to_revision")]
-    to_time: Option<Timestamp>,
+    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
+    #[arg(long, value_name = "TIME", value_parser = crate::history_client::Moment::parse_target, required_unless_present = "to_revision")]
+    to_time: Option<Target>,
     /// Revision to restore
     #[arg(long, value_name = "REVISION", conflicts_with = "to_time")]
     to_revision: Option<u64>,
@@ -69,7 +70,6 @@ pub(in crate::ctl) struct RestoreArgs {
 pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Failure> {
     let name = &args.name;
     let mut connection = cluster.connect_any().await?;
-    require_guarding_member(&mut connection).await?;
     let last_command = LastCommand::read(&mut connection, name).await?;
     let owner = Owner::of(&mut connection, name).await?;
     let rights = read_rights(&mut connection).await?;
@@ -80,7 +80,7 @@ pub(super) async fn run(cluster: &Cluster, args: &RestoreArgs) -> Result<(), Fai
     if reader.spans().iter().all(|span| span.cluster != current.header.unwrap_or_default().cluster_id) {
         errln!("warning: this is the archive of another storage cluster");
     }
-    let target = args.to_time.map_or(Target::Revision(args.to_revision.unwrap_or_default()), Target::Time);
+    let target = args.to_time.unwrap_or(Target::Revision(args.to_revision.unwrap_or_default()));
     let moment = reader.locate(target, args.timeline).await.map_err(failed)?;
     if moment.position.revision < tenant.created_revision && !args.from_earlier_tenant {
         return Err(Failure::with_help(
@@ -205,7 +205,7 @@ async fn accepts_puts(connection: &mut Connection) -> Result<bool, Failure> {
     let request = txn_request(Txn::new().otherwise(Op::put("health", "")));
     let probe = async |member: &mut Connection| match member.kv.txn(request).await {
         Ok(_) => Ok(Response::new(true)),
-        Err(status) if status.message().starts_with(&Error::NoSpace.to_string()) => Ok(Response::new(false)),
+        Err(status) if matches!(status.clone().into(), RequestError::NoSpace(_)) => Ok(Response::new(false)),
         Err(status) => Err(status),
     };
     connection.call(probe).await

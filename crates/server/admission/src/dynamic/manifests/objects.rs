@@ -160,17 +160,12 @@ impl OfResource {
         let version = self.resource.version(VERSION).expect("all admission configurations have it");
         form::default(self.resource, version, &mut object);
 
-        let validate = |gates: FeatureGates| {
-            // Without this gate, the API accepts the reserved names.
-            let gates = gates.with(Gate::ManifestBasedAdmissionControlConfig, false);
-            let ctx = ValidationContext { gates, ..ValidationContext::default() };
-            let mut errors = ErrorList::new();
-            self.resource.validation.validate(&FieldValue::root(&object, &version.schema), &ctx, &mut errors);
-            errors
-        };
-        // Earlier releases start with all that the default version accepts.
-        let errors = validate(self.gates);
-        if !errors.is_empty() && !validate(FeatureGates::default()).is_empty() {
+        // Without this gate, the API accepts the reserved names.
+        let gates = self.gates.with(Gate::ManifestBasedAdmissionControlConfig, false);
+        let ctx = ValidationContext { gates, ..ValidationContext::default() };
+        let mut errors = ErrorList::new();
+        self.resource.validation.validate(&FieldValue::root(&object, &version.schema), &ctx, &mut errors);
+        if !errors.is_empty() {
             return Err(self.invalid(&object, aggregate(errors)));
         }
 

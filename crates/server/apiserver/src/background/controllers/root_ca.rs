@@ -33,7 +33,7 @@ pub(super) async fn bundle(server: &Server) -> Result<String, Status> {
     let path = root_ca.unwrap_or(&config.tls.certificate);
     let unusable = |reason: String| Status::internal(format!("{}: {reason}", path.display()));
 
-    let text = tokio::fs::read(path).await.map_err(|error| unusable(error.to_string()))?;
+    let text = pintle_input::file::read_text_or_bytes(path).map_err(|error| unusable(error.to_string()))?;
     // The file may also have a private key.
     let certificates = CertificateFile::chain(&text).map_err(|error| unusable(error.to_string()))?;
     Ok(certificates.to_pem())

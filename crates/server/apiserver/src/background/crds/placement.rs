@@ -60,7 +60,7 @@ enum Obstacle {
     ObjectsInOverride,
     #[error("objects were left behind in the main cluster; move them with `pintle ctl move-resources`")]
     LeftBehind,
-    #[error("another API server has no override for it, or is of an earlier release")]
+    #[error("another API server has no override for it")]
     OtherServers,
     #[error("the revision of the other cluster is too low; raising it")]
     Behind,
@@ -117,7 +117,6 @@ impl PlacementController {
         let mut moves = Vec::new();
         for crd in crds.iter() {
             let Some(prefix) = prefix_of_crd(crd.name()) else { continue };
-            // Read once, because the cluster may be abandoned meanwhile.
             let cluster = server.storage.clusters.index_of(&prefix);
             if cluster == ClusterIndex::MAIN || self.recorded.contains_key(&prefix) {
                 continue;

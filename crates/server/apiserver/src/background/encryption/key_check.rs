@@ -49,7 +49,6 @@ async fn run(server: &Server, cluster: ClusterIndex) {
 
     tokio::select! {
         biased;
-        () = server.storage.clusters.abandoned(cluster) => {}
         () = checking => {}
         never = postpone_during_outage(server, cluster), if cluster != ClusterIndex::MAIN => match never {},
     }

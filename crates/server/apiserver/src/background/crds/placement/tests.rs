@@ -276,29 +276,6 @@ async fn resource_without_a_record_is_not_served_until_its_other_cluster_has_res
     assert!(server.get("a").await.unwrap().is_some());
 }
 
-#[tokio::test(start_paused = true)]
-async fn abandoned_cluster_gets_no_resource_and_its_recorded_ones_do_not_seem_empty() {
-    let main = Arc::new(Memory::new());
-    let second = Arc::new(Memory::new());
-    let abandoned = || {
-        let clusters = with_override(&main, second.clone());
-        assert!(clusters.abandon(clusters.index_of("example.com/tabs")));
-        clusters
-    };
-
-    let first = TestServer::start(abandoned()).await;
-    first.define("tabs", "example.com").await;
-    assert_eq!(first.get("a").await, Ok(None));
-    assert_eq!(count(&*second, "/registry/").await, 0);
-    drop(first);
-
-    let usable = TestServer::start(with_override(&main, second.clone())).await;
-    usable.create("a").await.unwrap();
-
-    let last = TestServer::start(abandoned()).await;
-    assert_eq!(last.get("a").await.unwrap_err().code, 503);
-}
-
 fn with_override(main: &Arc<Memory>, second: Arc<dyn Storage>) -> StorageClusters {
     StorageClusters::from(Arc::clone(main)).with_override(second, &["example.com/*"])
 }

@@ -59,7 +59,7 @@ async fn balance(server: &Server) {
 }
 
 /// Connections of each peer that has started, by the name of its key. `None` if storage does not respond, or if
-/// one peer publishes no number: it is unready, an earlier release, or kube-apiserver.
+/// one peer publishes no number: it is unready, or kube-apiserver.
 async fn peer_connections(server: &Server) -> Option<BTreeMap<Str, usize>> {
     let objects = match with_timeout(peers::read_objects(server)).await {
         Ok(objects) => objects,
