@@ -32,6 +32,7 @@ mod server;
 mod shutdown;
 mod span_export;
 mod storage;
+mod stored_values;
 mod suggestion;
 mod systemd;
 mod telemetry;

@@ -2,18 +2,17 @@
 //!
 //! The server decodes a value only when a client asks for it, so its start shows nothing about the values.
 
-use futures_util::TryStreamExt;
-use pintle_apiserver::{ValueInspector, ValueRemark};
+use crate::stored_values::{Visitor, inspect_all, visit_pages};
+use pintle_apiserver::{InspectedValue, ValueInspector, ValueRemark};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, progress_bar};
 use pintle_config::Config;
-use pintle_storage::{KeyRange, RangeRequest, Storage, read_pages};
+use pintle_storage::{KeyRange, RangeRequest, Storage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-const PAGE_SIZE: u64 = 500;
 /// The most groups of unreadable values that are printed.
 const GROUPS_SHOWN: usize = 20;
 
@@ -37,36 +36,30 @@ pub(super) async fn run(
     stop: CancellationToken,
 ) -> Option<String> {
     // Decoding needs the large stack of the runtime's threads, and must not hold up a worker.
-    let reading = tokio::task::spawn_blocking(move || {
-        Handle::current().block_on(stop.run_until_cancelled(read_all(&config, &*storage)))
-    });
-    match reading.await.map_err(failed).and_then(Option::transpose) {
-        Ok(findings) => Some(findings?.text()),
+    let stopping = stop.clone();
+    let reading = tokio::task::spawn_blocking(move || check(&config, &*storage, &stopping));
+    match reading.await.map_err(failed).flatten() {
+        _ if stop.is_cancelled() => None,
+        Ok(findings) => Some(findings.text()),
         Err(error) => Some(format!("\nThe stored objects could not be checked: {error}\n")),
     }
 }
 
-async fn read_all(config: &Config, storage: &dyn Storage) -> Result<Findings, Failure> {
-    let mut inspector = ValueInspector::new(config, None).await.map_err(failed)?;
-    let crds = KeyRange::prefix(inspector.crd_prefix());
-    let all = KeyRange::prefix(config.storage_prefix.clone());
-    let total = storage.range(RangeRequest::new(all.clone()).count_only()).await.map_err(failed)?.count;
+fn check(config: &Config, storage: &dyn Storage, stop: &CancellationToken) -> Result<Findings, Failure> {
+    let runtime = Handle::current();
+    let range = |prefix: &str| RangeRequest::new(KeyRange::prefix(prefix.to_owned()));
+    let mut inspector = runtime.block_on(ValueInspector::new(config, None)).map_err(failed)?;
+    let total =
+        runtime.block_on(storage.range(range(&config.storage_prefix).count_only())).map_err(failed)?.count;
     let bar = progress_bar("{msg:10} [{bar:40}] {pos}/{len} {eta}", "decoding", total);
 
-    // CRDs come first, because they define the resources of other keys.
     let mut findings = Findings::default();
-    for (range, wants_crds) in [(crds.clone(), true), (all, false)] {
-        let mut pages = read_pages(storage, RangeRequest::new(range).limit(PAGE_SIZE));
-        while let Some(page) = pages.try_next().await.map_err(failed)? {
-            for entry in page.iter().filter(|entry| crds.contains(&entry.key) == wants_crds) {
-                let inspected = inspector.inspect(&entry.key, entry.bytes().map_err(failed)?).await;
-                findings.add(&entry.key, inspected.resource, &inspected.remarks);
-                bar.inc(1);
-            }
-            // The server can stop only while this future is pending.
-            tokio::task::yield_now().await;
-        }
-    }
+    let read = |prefix: &str, visit: Visitor<'_>| visit_pages(storage, &runtime, range(prefix), stop, visit);
+    let add = |key: &[u8], inspected: InspectedValue| {
+        findings.add(key, inspected.resource, &inspected.remarks);
+        bar.inc(1);
+    };
+    inspect_all(&mut inspector, &runtime, &config.storage_prefix, read, add).map_err(failed)?;
     Ok(findings)
 }
 

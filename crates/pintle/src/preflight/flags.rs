@@ -24,8 +24,8 @@ impl Flags {
 
     /// Version that Pintle would be.
     pub(super) fn version(&self) -> KubernetesVersion {
-        // `check` reports the warnings.
-        kubernetes_version::read(&self.values(), &mut Vec::new()).emulation
+        // `check` reports the errors.
+        kubernetes_version::read(&self.values(), &mut options::OptionErrors::default()).emulation
     }
 
     /// Version that kube-apiserver would emulate.
@@ -74,9 +74,11 @@ impl Flags {
 
 /// Pintle starts without these resources, but a component that waits for them never begins its work.
 fn report_missing_resources(flags: &FlagValues, report: &mut Report) {
-    // `check` reports the warnings.
-    let version = kubernetes_version::read(flags, &mut Vec::new());
-    for gate in feature_gates::settings(flags, &mut Vec::new()).missing_resources(version) {
+    // `check` reports the errors.
+    let version = kubernetes_version::read(flags, &mut options::OptionErrors::default());
+    for gate in
+        feature_gates::settings(flags, &mut options::OptionErrors::default()).missing_resources(version)
+    {
         let name = gate.name();
         let message =
             format!("the resources of {name} are missing, and other components would wait for them");

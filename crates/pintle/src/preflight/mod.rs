@@ -69,7 +69,7 @@ pub(crate) struct PreflightArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "to_version")]
     patch: Option<PathBuf>,
     /// Check the change of a running Pintle to this Kubernetes version, instead of a move
-    #[arg(long, value_name = "VERSION", value_parser = KubernetesVersion::parse_served)]
+    #[arg(long, value_name = "VERSION", value_parser = KubernetesVersion::parse_served_release)]
     to_version: Option<KubernetesVersion>,
     /// Kubeconfig with which the running API servers are asked for their versions and requests
     #[arg(long, value_name = "FILE")]

@@ -1,21 +1,18 @@
 //! Keys and values of one storage cluster, from its members or from a snapshot. This module only reads.
 
 use super::progress;
-use super::report::{Area, Report};
 use crate::backend::kine::KINE;
 use crate::options::{StorageBackend, StorageOptions};
-use futures_util::TryStreamExt;
+use crate::stored_values::visit_pages;
 use pintle_command::etcd::{self, EtcdServers};
 use pintle_raftstore::backup::{AuthSummary, BackupKeys};
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::{KeyRange, RangeRequest, Storage, is_custom_prefix, read_pages};
+use pintle_storage::{KeyRange, RangeRequest, Storage};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 use tokio::runtime::Handle;
-
-/// Number of keys in a response of etcd, as in the lists of kube-apiserver.
-const PAGE_SIZE: u64 = 500;
+use tokio_util::sync::CancellationToken;
 
 /// Time limits for a connection, and for a request with its retries. They are longer than a server's, which
 /// tries again later.
@@ -27,34 +24,6 @@ pub(super) fn etcd_clusters(storage: &StorageOptions) -> Vec<&EtcdServers> {
     let StorageBackend::Etcd(main) = &storage.backend else { return Vec::new() };
     let overrides = storage.overrides.iter().map(|cluster| &cluster.servers);
     std::iter::once(main).chain(overrides).collect()
-}
-
-/// Removes the clusters that an API server would abandon: those that are kine, and have only custom resources.
-pub(super) fn without_abandoned(
-    storage: &StorageOptions,
-    runtime: &Handle,
-    report: &mut Report,
-) -> StorageOptions {
-    let _entered = runtime.enter();
-    // `Source::etcd` reports a cluster that can't be asked.
-    let is_kine = |servers: &EtcdServers| {
-        let _bar = progress::waiting("connecting");
-        etcd::client(servers, &storage.prefix)
-            .is_ok_and(|client| runtime.block_on(client.is_kine()) == Ok(true))
-    };
-
-    let mut used = storage.clone();
-    used.overrides.retain(|cluster| {
-        let has_only_custom = cluster.prefixes.iter().all(|prefix| is_custom_prefix(prefix));
-        let is_abandoned = has_only_custom && is_kine(&cluster.servers);
-        if is_abandoned {
-            let name = cluster.servers.servers.join(",");
-            let message = format!("{name} is kine; its entries in --etcd-servers-overrides have no effect");
-            report.warning(Area::Storage, message, "remove them");
-        }
-        !is_abandoned
-    });
-    used
 }
 
 /// Storage cluster or snapshot, with its name for the report.
@@ -116,7 +85,7 @@ impl Source {
         let range = KeyRange::prefix(prefix.to_owned());
         match self {
             Source::Etcd { client, runtime, .. } => {
-                visit_pages(client, runtime, RangeRequest::new(range), visit)
+                visit_pages(&**client, runtime, RangeRequest::new(range), &CancellationToken::new(), visit)
             }
             Source::Snapshot(keys) => {
                 let visited = keys.visit(&mut |record| {
@@ -136,7 +105,8 @@ impl Source {
         match self {
             Source::Etcd { client, runtime, .. } => {
                 let mut keys = BTreeSet::new();
-                visit_pages(client, runtime, RangeRequest::new(range).keys_only(), &mut |key, _| {
+                let request = RangeRequest::new(range).keys_only();
+                visit_pages(&**client, runtime, request, &CancellationToken::new(), &mut |key, _| {
                     keys.insert(key.to_vec());
                 })?;
                 Ok(keys)
@@ -178,20 +148,4 @@ impl Source {
             Source::Snapshot(keys) => Ok(keys.auth),
         }
     }
-}
-
-/// Each page is read at the current revision, so that a compaction can't end a long check.
-fn visit_pages(
-    client: &Etcd,
-    runtime: &Handle,
-    request: RangeRequest,
-    visit: &mut dyn FnMut(&[u8], &[u8]),
-) -> Result<(), String> {
-    let mut pages = read_pages(client, request.limit(PAGE_SIZE));
-    while let Some(page) = runtime.block_on(pages.try_next()).map_err(|error| error.to_string())? {
-        for entry in &page {
-            visit(&entry.key, entry.bytes()?);
-        }
-    }
-    Ok(())
 }

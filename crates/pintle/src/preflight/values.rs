@@ -1,9 +1,10 @@
 //! Stored values, read as the API server would read them, and what else a storage cluster holds.
 
 use super::report::{Area, Finding, Report, Severity};
-use super::source::{NamedSource, Source, etcd_clusters, without_abandoned};
+use super::source::{NamedSource, Source, etcd_clusters};
 use super::{left_behind, progress, skew};
 use crate::options::StorageOptions;
+use crate::stored_values::{Visitor, inspect_all};
 use pintle_apiserver::{ValueInspector, ValueRemark, VersionChange};
 use pintle_command::failure::Failure;
 use pintle_config::Config;
@@ -43,13 +44,6 @@ pub(super) fn check(
     }
 
     let mut scan = Scan { inspector, runtime: runtime.handle(), remarks: BTreeMap::new(), values: 0 };
-
-    let used = if snapshots.is_empty() {
-        without_abandoned(storage, runtime.handle(), report)
-    } else {
-        storage.clone()
-    };
-    let storage = &used;
 
     let scanned = open(storage, snapshots, runtime.handle()).and_then(|sources| {
         scan.read_all(&sources, &storage.prefix)?;
@@ -199,30 +193,19 @@ impl Scan<'_> {
         }
         let bar = progress::keys("reading", total);
 
-        // CRDs come first, because they define the resources of other keys.
-        let crds = self.inspector.crd_prefix();
-        for (prefix, wants_crds) in [(crds.as_str(), true), (prefix, false)] {
-            for NamedSource { name, source } in sources {
-                let visited = source.visit(prefix, &mut |key, value| {
-                    if key.starts_with(crds.as_bytes()) == wants_crds {
-                        self.read(key, value);
-                        bar.inc(1);
-                    }
-                });
-                visited.map_err(|error| format!("{name}: {error}"))?;
+        let read = |prefix: &str, visit: Visitor<'_>| {
+            sources.iter().try_for_each(|NamedSource { name, source }| {
+                source.visit(prefix, visit).map_err(|error| format!("{name}: {error}"))
+            })
+        };
+        inspect_all(&mut self.inspector, self.runtime, prefix, read, |key, inspected| {
+            bar.inc(1);
+            self.values += 1;
+            for remark in inspected.remarks {
+                let keys = self.remarks.entry((inspected.resource.clone(), remark)).or_default();
+                keys.push(String::from_utf8_lossy(key).into_owned());
             }
-        }
-        Ok(())
-    }
-
-    fn read(&mut self, key: &[u8], value: &[u8]) {
-        let inspected = self.runtime.block_on(self.inspector.inspect(key, value));
-        self.values += 1;
-
-        for remark in inspected.remarks {
-            let keys = self.remarks.entry((inspected.resource.clone(), remark)).or_default();
-            keys.push(String::from_utf8_lossy(key).into_owned());
-        }
+        })
     }
 
     fn report(self, version: KubernetesVersion, report: &mut Report) {

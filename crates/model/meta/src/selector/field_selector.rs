@@ -78,7 +78,24 @@ impl FieldSelector {
 
     /// Whether an object meets all conditions. `text_of` returns the text of a field, which is empty for absent fields.
     pub fn matches<T: AsRef<str>>(&self, mut text_of: impl FnMut(&str) -> T) -> bool {
-        self.requirements.iter().all(|term| term.allows(text_of(&term.field).as_ref()))
+        let Ok(matches) = self.try_matches(|field| Ok::<T, std::convert::Infallible>(text_of(field)));
+        matches
+    }
+
+    /// Like [`matches`](Self::matches), for fields that may be unreadable.
+    ///
+    /// # Errors
+    /// The first error of `text_of`.
+    pub fn try_matches<T: AsRef<str>, E>(
+        &self,
+        mut text_of: impl FnMut(&str) -> Result<T, E>,
+    ) -> Result<bool, E> {
+        for term in &self.requirements {
+            if !term.allows(text_of(&term.field)?.as_ref()) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The only value that `field` may have, if a condition requires one.

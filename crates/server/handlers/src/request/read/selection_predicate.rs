@@ -186,15 +186,6 @@ impl SelectionPredicate {
         }
     }
 
-    fn fields_match(&self, entry: &Entry) -> Result<bool, Unreadable> {
-        for term in self.fields.requirements() {
-            if !term.allows(&self.selected_text(entry, &term.field)?) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
     /// Text that a field label selects by.
     fn selected_text(&self, entry: &Entry, label: &str) -> Result<Str, Unreadable> {
         let path = match label {
@@ -305,7 +296,9 @@ impl Filter for SelectionPredicate {
     fn matches(&self, entry: &Entry) -> Result<bool, Unreadable> {
         // A selector may skip thousands of objects.
         check_slice();
-        Ok(self.shard_matches(entry)? && self.labels_match(entry)? && self.fields_match(entry)?)
+        Ok(self.shard_matches(entry)?
+            && self.labels_match(entry)?
+            && self.fields.try_matches(|label| self.selected_text(entry, label))?)
     }
 
     /// An object that can't be decoded need not be damaged: it may be of a version that this server does not know.
