@@ -228,7 +228,6 @@ impl RevocationFile {
         }
 
         // Each block has four groups of dashes. Others are what is left of a damaged one.
-        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         let blocks = pem::file_blocks(bytes);
         let text = String::from_utf8_lossy(bytes);
         if text.matches("-----").count() != 4 * blocks.len() {

@@ -73,6 +73,18 @@ impl KubernetesVersion {
         KubernetesVersion::served().find(|version| Some(*version) == parsed).ok_or(UnservedVersion)
     }
 
+    /// Like [`parse_served`](Self::parse_served), for Pintle's own flags. They also take a release such as `v1.35.2`, as
+    /// `kubectl version` prints it.
+    ///
+    /// # Errors
+    /// For all other texts.
+    pub fn parse_served_release(text: &str) -> Result<KubernetesVersion, UnservedVersion> {
+        let release = text.split('+').next().unwrap_or_default();
+        let of_release = release.rsplit_once('.').filter(|(_, patch)| patch.parse::<u16>().is_ok());
+        KubernetesVersion::parse_served(text)
+            .or_else(|error| KubernetesVersion::parse_served(of_release.ok_or(error)?.0))
+    }
+
     /// 36 for 1.36.
     pub const fn minor(self) -> u8 {
         self.minor

@@ -45,7 +45,9 @@ impl Pem {
                 let reason = "a certificate or key is given where the path of its file is expected";
                 Err(TlsError::Config(reason.to_owned()))
             }
-            Pem::File(path) => std::fs::read(path).map_err(|error| TlsError::file(path, &error)),
+            Pem::File(path) => {
+                pintle_input::file::read_text_or_bytes(path).map_err(|error| TlsError::file(path, &error))
+            }
             Pem::Text { text, .. } | Pem::CaBundle(text) => Ok(text.clone()),
         }
     }

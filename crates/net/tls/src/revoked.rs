@@ -206,7 +206,7 @@ impl CrlFile {
         let sources = [&path].into_iter().chain(&bundles).cloned().map(Pem::File).collect();
         let memory = Arc::new(Mutex::new(Memory::default()));
         if let Some(copy) = &copy {
-            match std::fs::read(copy) {
+            match pintle_input::file::read_text_or_bytes(copy) {
                 Ok(bytes) => recall(&memory, &bytes),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {

@@ -6,9 +6,9 @@ use super::data_dir::DataDir;
 use pintle_command::failure::Failure;
 use pintle_command::kubeconfig::text;
 use pintle_command::pki::{make_directory, write_atomically};
+use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 /// First line of the file of `--kubeconfig`.
 const COPY_MARK: &str = "# Written by `pintle dev`, which replaces this file at each start.\n";
@@ -23,7 +23,8 @@ pub(super) fn write(
     credentials: &Credentials,
 ) -> Result<(), Failure> {
     let read = |path: &Path| {
-        fs::read(path).map_err(|error| Failure::file(path, &error, "restart: missing files are generated"))
+        pintle_input::file::read_text_or_bytes(path)
+            .map_err(|error| Failure::file(path, &error, "restart: missing files are generated"))
     };
     for (user, files) in &credentials.users {
         let certificate = read(&files.certificate)?;
@@ -46,7 +47,7 @@ pub(super) fn check_replaceable(path: &Path) -> Result<(), Failure> {
         return Err(Failure::file(path, &io::Error::other("not a regular file"), help));
     }
 
-    match fs::read(path) {
+    match pintle_input::file::read_text_or_bytes(path) {
         Ok(text) if text.is_empty() || text.starts_with(COPY_MARK.as_bytes()) => Ok(()),
         Ok(_) => {
             let reason = io::Error::other("the file exists, and was not written by `pintle dev`");
@@ -64,7 +65,8 @@ pub(super) fn check_replaceable(path: &Path) -> Result<(), Failure> {
 pub(super) fn copy(own: &Path, path: &Path) -> Result<PathBuf, Failure> {
     let help = "give --kubeconfig a path that you can write";
     let path = std::path::absolute(path).map_err(|error| Failure::file(path, &error, help))?;
-    let text = fs::read(own).map_err(|error| Failure::file(own, &error, "start again"))?;
+    let text = pintle_input::file::read_text_or_bytes(own)
+        .map_err(|error| Failure::file(own, &error, "start again"))?;
 
     if let Some(directory) = path.parent() {
         make_directory(directory, help)?;
@@ -76,6 +78,7 @@ pub(super) fn copy(own: &Path, path: &Path) -> Result<PathBuf, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
     use std::process::Command;
 
     #[test]

@@ -93,7 +93,7 @@ pub(crate) struct DevArgs {
         long,
         value_name = "VERSION",
         env = version_variable(),
-        value_parser = KubernetesVersion::parse_served
+        value_parser = KubernetesVersion::parse_served_release
     )]
     kubernetes_version: Option<KubernetesVersion>,
     /// Store objects in memory; they are lost when the server stops, and stored objects are not changed

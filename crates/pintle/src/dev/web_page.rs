@@ -52,7 +52,7 @@ pub(super) fn token_file(pki: &Path) -> Result<PathBuf, Failure> {
 /// # Errors
 /// If a file can't be read or written.
 pub(super) fn write_link(directory: &DataDir, tokens: &Path, server: SocketAddr) -> Result<(), Failure> {
-    let text = std::fs::read_to_string(tokens)
+    let text = pintle_input::file::read(tokens)
         .map_err(|error| Failure::file(tokens, &error, "remove the file, and start again"))?;
     let token = text.split(',').next().unwrap_or_default();
     let page = format!(

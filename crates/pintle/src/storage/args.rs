@@ -112,7 +112,7 @@ pub(crate) struct StorageArgs {
     pub(super) quota_backend_bytes: u64,
     /// Time for which this member keeps all changes for `pintle history`, `undelete` and `revert`, such as 24h; 0 deletes
     /// its history; if not set, it records nothing, and an existing history expires
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", value_parser = pintle_input::duration::parse)]
     pub(super) history_retention: Option<Duration>,
     /// Size at which the oldest history is dropped early, in bytes; 0 means that only the free disk space limits it
     #[arg(long, value_name = "BYTES", default_value_t = 8 << 30)]

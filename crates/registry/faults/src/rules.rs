@@ -5,8 +5,6 @@ use pintle_schema::yaml;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::fmt;
-use std::fs::File;
-use std::io::Read;
 use std::time::Duration;
 
 const MIXED: &str = include_str!("mixed.yaml");
@@ -58,7 +56,7 @@ pub struct Rule {
     names: Vec<String>,
     pub(crate) count: Option<u64>,
     pub(crate) probability: Option<f64>,
-    #[serde(default, deserialize_with = "go_duration")]
+    #[serde(default, deserialize_with = "duration")]
     pub(crate) duration: Option<Duration>,
 }
 
@@ -176,20 +174,17 @@ fn parse_seed(text: &str) -> Result<u64, InvalidRules> {
 }
 
 fn read_file(path: &str) -> Result<String, InvalidRules> {
-    let mut text = String::new();
-    match File::open(path).and_then(|file| file.take(TEXT_BYTES_MAX as u64 + 1).read_to_string(&mut text)) {
-        Ok(_) => Ok(text),
-        Err(error) => Err(InvalidRules(format!(
+    pintle_input::file::read(path).map_err(|error| {
+        InvalidRules(format!(
             "{path:?} is not `mixed`, `mixed:SEED` or `none`, and can't be read as a file: {error}"
-        ))),
-    }
+        ))
+    })
 }
 
-fn go_duration<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Duration>, D::Error> {
+fn duration<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Duration>, D::Error> {
     let text = String::deserialize(input)?;
-    let nanos = pintle_meta::time::Duration::parse(&text).map_err(D::Error::custom)?.nanos();
-    match u64::try_from(nanos).map(Duration::from_nanos) {
-        Ok(duration) if duration <= DURATION_MAX => Ok(Some(duration)),
+    match pintle_input::duration::parse(&text).map_err(D::Error::custom)? {
+        duration if duration <= DURATION_MAX => Ok(Some(duration)),
         _ => Err(D::Error::custom(format!("the duration {text} is not between 0s and 1h"))),
     }
 }

@@ -54,7 +54,7 @@ impl Keys {
     /// [`Error::KeyFile`].
     pub fn read(path: &Path) -> Result<Keys> {
         let unusable = |reason: String| Error::KeyFile { path: path.to_owned(), reason };
-        let text = std::fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
+        let text = pintle_input::file::read(path).map_err(|error| unusable(error.to_string()))?;
         let keys =
             Keys::parse(&text).ok_or_else(|| unusable("expected keys of 32 bytes in base64".to_owned()))?;
         Ok(Keys { path: Some(path.to_owned()), ..keys })
@@ -67,7 +67,7 @@ impl Keys {
 
     pub(crate) fn parse(text: &str) -> Option<Keys> {
         let mut keys = Vec::new();
-        for line in text.trim_start_matches('\u{feff}').split_whitespace() {
+        for line in text.split_whitespace() {
             let secret = STANDARD.decode(line).ok().filter(|secret| secret.len() == KEY_BYTES)?;
             keys.push(hmac::Key::new(hmac::HMAC_SHA256, &secret));
         }
@@ -150,7 +150,7 @@ mod tests {
         let old = Keys::generate();
         let new = Keys::generate();
         let (_, file) = Keys::parse(&old).unwrap().encrypt("a", FORMAT, b"secret".to_vec());
-        let both = Keys::parse(&format!("\u{feff}{new}{old}")).unwrap();
+        let both = Keys::parse(&format!("{new}{old}")).unwrap();
 
         assert_eq!(both.decrypt("a", &file).unwrap().content, "secret");
         assert!(matches!(both.decrypt("b", &file), Err(Error::Damaged(_))));

@@ -42,4 +42,4 @@ pub use reader::{
 };
 pub use refusal::Refusal;
 pub use summary::Selection;
-pub use time::{TimeError, Timestamp};
+pub use time::Timestamp;

@@ -4,15 +4,13 @@
 use super::certificate_spec::CertificateSpec;
 use super::file;
 use crate::failure::Failure;
+use pintle_x509::{Certificate, PublicKey};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     PKCS_ECDSA_P256_SHA256, PublicKeyData,
 };
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use time::{Duration, OffsetDateTime};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::GeneralName;
 
 /// Validity of a CA certificate.
 const AUTHORITY_LIFE: Duration = Duration::days(3650);
@@ -161,7 +159,7 @@ impl Authority {
     /// # Errors
     /// If the files can't be read, or don't belong together; `help` is the hint of the error.
     pub fn load(certificate: &Path, key: &Path, directory: &Path, help: &str) -> Result<Authority, Failure> {
-        let read = |path| std::fs::read_to_string(path).map_err(|error| Failure::file(path, &error, help));
+        let read = |path| pintle_input::file::read(path).map_err(|error| Failure::file(path, &error, help));
         let (pem, key_pem) = (read(certificate)?, read(key)?);
         let Some(signer) = Signer::parse(&pem, &key_pem) else {
             let problem = format!(
@@ -256,18 +254,17 @@ fn with_validity(mut params: CertificateParams, now: OffsetDateTime, life: Durat
 
 /// Whether a CA certificate matches its key and is valid until `until` or longer.
 fn is_reusable_ca(certificate: &str, key: &str, until: OffsetDateTime) -> bool {
-    let verified = read(certificate, |certificate| {
-        certificate.is_ca()
-            && is_valid_until(certificate, until)
-            && certificate.verify_signature(None).is_ok()
-            && matches_key(key, certificate)
-    });
-    verified.unwrap_or(false)
+    is_ca_with_key(certificate, key)
+        && first_of(certificate)
+            .is_some_and(|ca| ca.not_after >= until.unix_timestamp() && ca.check_signature(&ca.key).is_ok())
 }
 
 /// Whether a certificate is that of a CA with this key. Another CA may have signed it.
 fn is_ca_with_key(certificate: &str, key: &str) -> bool {
-    read(certificate, |certificate| certificate.is_ca() && matches_key(key, certificate)).unwrap_or(false)
+    first_of(certificate).is_some_and(|certificate| {
+        certificate.extensions.basic_constraints.is_some_and(|constraints| constraints.is_ca)
+            && matches_key(key, &certificate)
+    })
 }
 
 /// Whether a certificate matches `spec` and its key, is signed by the CA, and does not expire soon.
@@ -278,48 +275,30 @@ pub(super) fn is_reusable_certificate(
     authority: &str,
     now: OffsetDateTime,
 ) -> bool {
-    let signed = |certificate: &X509Certificate<'_>| {
-        read(authority, |authority| certificate.verify_signature(Some(authority.public_key())).is_ok())
+    let (Some(certificate), Some(authority)) = (first_of(certificate), first_of(authority)) else {
+        return false;
     };
-    let verified = read(certificate, |certificate| {
-        is_valid_until(certificate, now + RENEW_WITHIN)
-            && matches_key(key, certificate)
-            && has_subject(certificate, spec)
-            && signed(certificate).unwrap_or(false)
-    });
-    verified.unwrap_or(false)
+    certificate.not_after >= (now + RENEW_WITHIN).unix_timestamp()
+        && matches_key(key, &certificate)
+        && has_subject(&certificate, spec)
+        && certificate.check_signature(&authority.key).is_ok()
 }
 
-fn read<T>(pem: &str, check: impl FnOnce(&X509Certificate<'_>) -> T) -> Option<T> {
-    let block = pintle_x509::pem::blocks(pem.as_bytes()).next()?;
-    let (_, certificate) = x509_parser::parse_x509_certificate(&block.bytes).ok()?;
-    Some(check(&certificate))
+fn first_of(pem: &str) -> Option<Certificate> {
+    Certificate::parse_tolerantly(&pintle_x509::pem::blocks(pem.as_bytes()).next()?.bytes).ok()
 }
 
-fn is_valid_until(certificate: &X509Certificate<'_>, until: OffsetDateTime) -> bool {
-    certificate.validity().not_after.timestamp() >= until.unix_timestamp()
-}
-
-fn matches_key(key: &str, certificate: &X509Certificate<'_>) -> bool {
-    KeyPair::from_pem(key).is_ok_and(|key| key.subject_public_key_info() == certificate.public_key().raw)
+fn matches_key(key: &str, certificate: &Certificate) -> bool {
+    let public =
+        KeyPair::from_pem(key).ok().and_then(|key| PublicKey::parse(&key.subject_public_key_info()).ok());
+    public.as_ref() == Some(&certificate.key)
 }
 
 /// Whether the certificate has the subject and all alternative names of `spec`.
-fn has_subject(certificate: &X509Certificate<'_>, spec: &CertificateSpec) -> bool {
-    let subject = certificate.subject();
-    let name = subject.iter_common_name().next().and_then(|name| name.as_str().ok());
-    let organization = subject.iter_organization().next().and_then(|name| name.as_str().ok());
-
-    let alternatives = certificate.subject_alternative_name().ok().flatten();
-    let alternatives = alternatives.map_or(&[][..], |found| found.value.general_names.as_slice());
-    let has_name = |name: &String| alternatives.contains(&GeneralName::DNSName(name));
-    let has_address = |address: &IpAddr| match address {
-        IpAddr::V4(address) => alternatives.contains(&GeneralName::IPAddress(&address.octets())),
-        IpAddr::V6(address) => alternatives.contains(&GeneralName::IPAddress(&address.octets())),
-    };
-
-    name == Some(spec.common_name.as_str())
-        && organization == spec.organization.as_deref()
-        && spec.names.iter().all(has_name)
-        && spec.addresses.iter().all(has_address)
+fn has_subject(certificate: &Certificate, spec: &CertificateSpec) -> bool {
+    let alternatives = certificate.extensions.names.clone().unwrap_or_default();
+    certificate.subject.common_name == spec.common_name
+        && certificate.subject.organizations.first() == spec.organization.as_ref()
+        && spec.names.iter().all(|name| alternatives.dns.contains(name))
+        && spec.addresses.iter().all(|address| alternatives.addresses.contains(address))
 }

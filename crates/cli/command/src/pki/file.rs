@@ -15,7 +15,7 @@ const HELP: &str = "check the permissions and the free disk space";
 
 /// Reads a file; `None` if it does not exist.
 pub(super) fn read(path: &Path) -> Result<Option<String>, Failure> {
-    match fs::read(path) {
+    match pintle_input::file::read_text_or_bytes(path) {
         // Invalid UTF-8 is replaced: the certificate or key is then invalid and generated again.
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -94,9 +94,10 @@ pub struct RevocationSummary {
 /// If a file is missing or damaged, or the CA has not signed a certificate. Nothing is changed then.
 pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<RevocationSummary, Failure> {
     let path = revocation.issuer;
-    let content = fs::read(path).map_err(|error| Failure::file(path, &error, CERTIFICATE_HELP))?;
+    let content = pintle_input::file::read_text_or_bytes(path)
+        .map_err(|error| Failure::file(path, &error, CERTIFICATE_HELP))?;
     let authorities = certificates(path, &content)?;
-    let key = fs::read(revocation.issuer_key)
+    let key = pintle_input::file::read_text_or_bytes(revocation.issuer_key)
         .map_err(|error| Failure::file(revocation.issuer_key, &error, KEY_HELP))?;
     let (issuer, key) = find_issuer(&authorities, &key, revocation.issuer_key)?;
 
@@ -115,7 +116,7 @@ pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<Revocat
     let directory = File::open(path.parent().unwrap_or(&path)).map_err(unusable)?;
     directory.lock().map_err(unusable)?;
 
-    let mut crl = match fs::read(&path) {
+    let mut crl = match pintle_input::file::read_text_or_bytes(&path) {
         Ok(bytes) => RevocationFile::parse(&bytes).map_err(|error| damaged(revocation.crl, &error))?,
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(unusable(error)),
         Err(_) if revocation.may_create => RevocationFile::default(),
@@ -221,8 +222,7 @@ fn certificates(path: &Path, content: &[u8]) -> Result<Vec<Certificate>, Failure
     }
 
     let help = CERTIFICATE_HELP;
-    let text = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content);
-    let file = CertificateFile::chain(text).map_err(|error| invalid(path, &error, help))?;
+    let file = CertificateFile::chain(content).map_err(|error| invalid(path, &error, help))?;
 
     // Otherwise the next certificate of a chain, an intermediate CA, would be revoked.
     if file.skipped > 0 {

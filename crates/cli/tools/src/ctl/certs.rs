@@ -37,7 +37,8 @@ pub(super) fn run(args: &CertsArgs, format: Format, renew: RenewCertificates) ->
     let now = clock::now().unix_timestamp();
     let mut found = Vec::new();
     for file in &files {
-        let pem = fs::read(file).map_err(|error| Failure::file(file, &error, "name a readable PEM file"))?;
+        let pem = pintle_input::file::read_text_or_bytes(file)
+            .map_err(|error| Failure::file(file, &error, "name a readable PEM file"))?;
         let all = certificates(&pem).map_err(|error| failed(format!("{}: {error}", file.display())))?;
         found.extend(all.into_iter().map(|certificate| entry(file, certificate, now)));
     }

@@ -106,7 +106,7 @@ async fn member_status(cluster: &Cluster, address: &Endpoint) -> Result<MemberSt
     within(limit, call).await
 }
 
-/// `None` for etcd and for earlier releases.
+/// `None` for etcd.
 fn cluster_versions(metadata: &MetadataMap) -> Option<ClusterVersions> {
     let version = |key: &str| metadata.get(key)?.to_str().ok()?.parse().ok();
     Some(ClusterVersions {

@@ -85,7 +85,8 @@ pub(super) fn run(args: &RevokeArgs) -> Result<(), Failure> {
 
 /// The certificates in a file, or those of all users of a kubeconfig.
 pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateSource>, Failure> {
-    let content = std::fs::read(path).map_err(|error| Failure::file(path, &error, FILE_HELP))?;
+    let content = pintle_input::file::read_text_or_bytes(path)
+        .map_err(|error| Failure::file(path, &error, FILE_HELP))?;
     let kubeconfig = yaml::parse(&content).map(|parsed| parsed.value).unwrap_or_default();
     if kubeconfig.get("users").is_none() {
         return Ok(vec![CertificateSource { path: path.to_owned(), user: None, content }]);
@@ -130,7 +131,9 @@ fn client_certificate(kubeconfig: &Path, user: &Value) -> Result<Option<Vec<u8>>
     let path = kubeconfig.parent().unwrap_or(Path::new("")).join(file);
     let help =
         "the kubeconfig names this file; put the certificate there, or name it in place of the kubeconfig";
-    std::fs::read(&path).map(Some).map_err(|error| Failure::file(&path, &error, help))
+    pintle_input::file::read_text_or_bytes(&path)
+        .map(Some)
+        .map_err(|error| Failure::file(&path, &error, help))
 }
 
 fn serial_number(text: &str) -> Result<SerialNumber, String> {

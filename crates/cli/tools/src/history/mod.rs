@@ -135,7 +135,10 @@ impl HistoryArgs {
             ));
         }
 
-        let start = self.since.clone().unwrap_or_else(|| Moment::Time(DEFAULT_PERIOD.to_owned()));
+        let start = self
+            .since
+            .clone()
+            .unwrap_or_else(|| Moment::parse(DEFAULT_PERIOD).expect("the default is an age"));
         Ok((!names_object).then_some(start))
     }
 

@@ -3,8 +3,9 @@
 
 use http::HeaderMap;
 use http::header::DATE;
-use pintle_archive::{TimeError, Timestamp};
+use pintle_archive::{Target, Timestamp};
 use pintle_command::failure::Failure;
+use pintle_input::time::{TimeError, TypedTime};
 use pintle_reports::history::When;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -17,14 +18,23 @@ const DATE_PRECISION_MILLIS: i64 = 999;
 #[derive(Clone, Debug)]
 pub(crate) enum Moment {
     Revision(u64),
-    /// A time or an age in a valid form.
-    Time(String),
+    Time(TypedTime),
 }
 
 /// Why a text is no moment of history.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}, or a revision such as revision=8812")]
-pub(crate) struct InvalidMoment(#[from] TimeError);
+pub(crate) enum InvalidMoment {
+    #[error("{}, or a revision such as revision=8812", TimeError::Syntax)]
+    Syntax,
+    #[error(transparent)]
+    Time(TimeError),
+}
+
+impl From<TimeError> for InvalidMoment {
+    fn from(error: TimeError) -> InvalidMoment {
+        if error == TimeError::Syntax { InvalidMoment::Syntax } else { InvalidMoment::Time(error) }
+    }
+}
 
 /// The time at which a command has begun.
 #[derive(Clone, Copy)]
@@ -57,15 +67,24 @@ impl Moment {
             return Ok(Moment::Revision(revision));
         }
 
-        time_of(text, Timestamp::now())?;
-        Ok(Moment::Time(text.to_owned()))
+        let typed = text.parse()?;
+        Timestamp::of_typed(&typed, Timestamp::now())?;
+        Ok(Moment::Time(typed))
+    }
+
+    /// Like [`parse`](Self::parse), for a command that reads an archive and has no server. So the local clock counts.
+    pub(crate) fn parse_target(text: &str) -> Result<Target, InvalidMoment> {
+        Ok(match Moment::parse(text)? {
+            Moment::Revision(revision) => Target::Revision(revision),
+            Moment::Time(typed) => Target::Time(Timestamp::of_typed(&typed, Timestamp::now())?),
+        })
     }
 
     /// Fails for a time in the future: a mistyped date must not look as if nothing had changed.
     pub(super) fn resolve(&self, clock: Option<Clock>) -> Result<When, Failure> {
-        let text = match self {
+        let typed = match self {
             Moment::Revision(revision) => return Ok(When::Revision(*revision)),
-            Moment::Time(text) => text,
+            Moment::Time(typed) => typed,
         };
         let Some(Clock { now, latest }) = clock else {
             return Err(Failure::with_help(
@@ -75,8 +94,8 @@ impl Moment {
         };
 
         // A time that history has just printed must not become that of yesterday.
-        let now = if Timestamp::is_time_of_day(text) { latest } else { now };
-        let time = time_of(text, now).map_err(|error| Failure::Usage(InvalidMoment(error).to_string()))?;
+        let now = if typed.is_time_of_day() { latest } else { now };
+        let time = Timestamp::of_typed(typed, now).map_err(|error| Failure::Usage(error.to_string()))?;
         if time > latest {
             return Err(Failure::Usage(format!(
                 "{time} is in the future by the clock of the server; check the date and the time zone, or use a duration such as 2h"
@@ -87,26 +106,23 @@ impl Moment {
 
     /// At 14:00, `--since 14:05` means yesterday, and would undo a whole day.
     pub(super) fn check_for_writing(&self, clock: Option<Clock>) -> Result<(), Failure> {
-        let (Moment::Time(text), Some(Clock { now, .. })) = (self, clock) else { return Ok(()) };
+        let (Moment::Time(typed), Some(Clock { now, .. })) = (self, clock) else { return Ok(()) };
         match self.resolve(clock)? {
             When::Time(time)
-                if Timestamp::is_time_of_day(text)
+                if typed.is_time_of_day()
                     && !time.is_on_same_day(now)
                     && now.since(time) > SURPRISING_AGE =>
             {
                 Err(Failure::with_help(
-                    format!("{text:?} means {time}, which is over 12 hours ago; nothing was changed"),
+                    format!(
+                        "the time without a date means {time}, which is over 12 hours ago; nothing was changed"
+                    ),
                     "check the time and its zone; if you mean that day, add the date",
                 ))
             }
             _ => Ok(()),
         }
     }
-}
-
-fn time_of(text: &str, now: Timestamp) -> Result<Timestamp, TimeError> {
-    let as_age = |error: TimeError| Timestamp::parse_at(&format!("{text} ago"), now).map_err(|_| error);
-    Timestamp::parse_at(text, now).or_else(as_age)
 }
 
 #[cfg(test)]
@@ -118,7 +134,8 @@ mod tests {
         let headers = HeaderMap::from_iter([(DATE, "Tue, 01 Jan 2019 00:00:00 GMT".parse().unwrap())]);
         let resolve = |text| Moment::parse(text).unwrap().resolve(Clock::of_server(&headers));
 
-        let latest = Timestamp::parse("2018-12-31T22:00:00.999Z").unwrap();
+        let latest =
+            Timestamp("2018-12-31T22:00:00.999Z".parse::<jiff::Timestamp>().unwrap().as_millisecond());
         assert_eq!(resolve("2h").unwrap(), When::Time(latest));
         assert_eq!(resolve("revision=7").unwrap(), When::Revision(7));
         assert!(resolve("2019-01-01T00:00:01Z").unwrap_err().to_string().contains("in the future"));

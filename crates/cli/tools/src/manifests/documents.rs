@@ -13,38 +13,17 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The objects of a source, with the items of lists in place of the lists.
 pub(super) fn objects(name: &str, bytes: &[u8]) -> Result<Vec<Manifest>, ManifestError> {
-    let text = decode(name, bytes);
+    // kubectl replaces invalid bytes too. They are often in a comment of a file in Latin-1.
+    let (text, error) = pintle_input::file::decode_lossy(bytes);
+    if let Some(error) = error {
+        errln!("warning: {name}: invalid bytes are replaced by U+FFFD: {error}");
+    }
 
     let mut objects = Vec::new();
     for document in documents(name, &text)? {
         flatten(document, &mut objects)?;
     }
     Ok(objects)
-}
-
-/// Decodes UTF-8, or UTF-16 with a byte order mark, which PowerShell writes.
-fn decode(name: &str, bytes: &[u8]) -> String {
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
-        _ => decode_utf8(name, bytes),
-    };
-    text.trim_start_matches(BYTE_ORDER_MARK).to_owned()
-}
-
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let (pairs, _) = bytes.as_chunks();
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    String::from_utf16_lossy(&units)
-}
-
-/// Replaces invalid bytes, as kubectl does. They are often in a comment of a file in Latin-1.
-fn decode_utf8(name: &str, bytes: &[u8]) -> String {
-    if let Err(error) = std::str::from_utf8(bytes) {
-        let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-        errln!("warning: {name}:{line}: invalid bytes are replaced by U+FFFD; save the file as UTF-8");
-    }
-    String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// JSON is tried first, because YAML 1.1 lacks some of its escapes.

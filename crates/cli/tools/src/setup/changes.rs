@@ -6,11 +6,10 @@ use pintle_command::pki::write_as;
 use pintle_command::{errln, terminal};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File, Permissions};
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-const FILE_BYTES_MAX: u64 = 4 << 20;
 const HELP: &str = "check the path, its permissions and the free disk space";
 
 /// Who may read a new file. An existing one keeps its owner and mode.
@@ -49,7 +48,10 @@ impl Changes {
     /// Makes this the text of a file.
     pub(super) fn set(&mut self, path: PathBuf, text: &str, readers: Readers) -> Result<(), Failure> {
         self.writes.retain(|earlier| earlier.path != path);
-        if read(&path)?.as_deref() != Some(text) {
+        // The servers publish digests of the bytes, so the same text in another encoding is written again.
+        let is_present =
+            read(&path)?.is_some() && fs::read(&path).is_ok_and(|bytes| bytes == text.as_bytes());
+        if !is_present {
             self.writes.push(Write { path, text: text.to_owned(), readers });
         }
         Ok(())
@@ -159,22 +161,13 @@ pub(super) fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
 
 /// The text of a file; `None` if it does not exist.
 pub(super) fn read(path: &Path) -> Result<Option<String>, Failure> {
-    let failure = |error| Failure::file(path, &error, "check the path and its permissions");
-    let file = match File::open(path) {
+    match pintle_input::file::read(path) {
+        Ok(text) => Ok(Some(text)),
         // The target of a link may be on a volume that is not mounted.
-        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => return Ok(None),
-        opened => opened.map_err(failure)?,
-    };
-
-    let mut bytes = Vec::new();
-    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(failure)?;
-    match String::from_utf8(bytes) {
-        Ok(text) if text.len() as u64 <= FILE_BYTES_MAX => Ok(Some(text)),
-        _ => Err(Failure::file(
-            path,
-            &io::Error::other("not a text of at most 4 MiB"),
-            "name the right file, or copy it again",
-        )),
+        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => Ok(None),
+        Err(error) => {
+            Err(Failure::file(path, &error, "check the path, the permissions and the content of the file"))
+        }
     }
 }
 

@@ -29,7 +29,7 @@ impl Flags {
     /// Reads the operator's file. The error has the number of a line, and not its text, which may be secret.
     pub(super) fn of_lines(text: &str) -> Result<Flags, String> {
         let mut words = Vec::new();
-        for (line, number) in text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..) {
+        for (line, number) in text.lines().map(str::trim).zip(1..) {
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }

@@ -12,6 +12,7 @@ pub(super) const CLIENT_PORT: u16 = 2379;
 pub(super) const PEER_PORT: u16 = 2380;
 pub(super) const METRICS_PORT: u16 = 2381;
 pub(super) const API_PORT: u16 = 6443;
+const HTTPS_PORT: u16 = 443;
 
 /// A longer name would not fit into that of a file.
 const NAME_LENGTH_MAX: usize = 200;
@@ -69,6 +70,7 @@ impl FromStr for Host {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Host, &'static str> {
+        let text = text.trim();
         let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
         if let Ok(address) = bare.parse::<IpAddr>() {
             let address = address.to_canonical();
@@ -79,22 +81,35 @@ impl FromStr for Host {
         }
 
         let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
-        let is_mistyped_address =
-            name.rsplit('.').next().is_some_and(|last| last.bytes().all(|byte| byte.is_ascii_digit()));
-        if is_mistyped_address || name.len() > NAME_LENGTH_MAX || !dns1123_subdomain(&name).is_empty() {
+        if is_mistyped_address(&name) {
+            return Err("this looks like a mistyped IP address; expected one such as 10.0.0.1");
+        }
+        if name.len() > NAME_LENGTH_MAX || !dns1123_subdomain(&name).is_empty() {
             return Err("expected one IP address or DNS name, such as 10.0.0.1 or a.example.com");
         }
         Ok(Host::Name(name))
     }
 }
 
+/// Whether a name ends with a number, as no domain does, or is an IPv4 address but for one part, as `10.0.0.l` is.
+fn is_mistyped_address(name: &str) -> bool {
+    let is_number = |label: &&str| label.parse::<u64>().is_ok();
+    let labels = Vec::from_iter(name.split('.'));
+    labels.last().is_some_and(is_number) || (labels.len() == 4 && labels[..3].iter().all(is_number))
+}
+
 impl FromStr for Endpoint {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Endpoint, &'static str> {
-        const EXPECTED: &str = "expected a host and an optional port, such as api.example.com:443";
+        const EXPECTED: &str = "expected a host and an optional port, such as api.example.com:443 or https://api.example.com:443";
+        // As for kubectl, a URL without a port has that of HTTPS.
+        let (text, port) = match text.strip_prefix("https://") {
+            Some(authority) => (authority.trim_end_matches('/'), HTTPS_PORT),
+            None => (text, API_PORT),
+        };
         if let Ok(host) = text.parse() {
-            return Ok(Endpoint { host, port: API_PORT });
+            return Ok(Endpoint { host, port });
         }
 
         let (host, port) = text.rsplit_once(':').ok_or(EXPECTED)?;
@@ -123,5 +138,28 @@ impl TryFrom<String> for Host {
 impl From<Host> for String {
     fn from(host: Host) -> String {
         host.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn endpoint_may_be_a_url() {
+        for (text, port) in
+            [("a.example.com", 6443), ("https://a.example.com", 443), ("https://a.example.com:8443/", 8443)]
+        {
+            assert_eq!(text.parse(), Ok(Endpoint { host: Host::Name("a.example.com".to_owned()), port }));
+        }
+        assert!("http://a.example.com".parse::<Endpoint>().is_err());
+    }
+
+    #[test]
+    fn mistyped_address_is_no_name() {
+        for text in ["10.0.0.l", "10.0.O.1", "10.0.0.256"] {
+            assert!(text.parse::<Host>().unwrap_err().contains("mistyped IP address"), "{text}");
+        }
+        assert!("10.0.0.1.example.com".parse::<Host>().is_ok());
     }
 }

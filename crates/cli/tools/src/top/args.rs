@@ -4,6 +4,7 @@ use super::TopFailure;
 use crate::api_client::KubeconfigArgs;
 use clap::{Args, ValueEnum};
 use std::num::NonZeroUsize;
+use std::time::Duration;
 
 /// After the help text.
 pub const EXAMPLES: &str = "\
@@ -44,8 +45,8 @@ pub(super) struct Choice {
     /// Column by which rows are sorted; if not set, cpu for clients, writes for written, and else size
     #[arg(long, value_name = "COLUMN")]
     pub(super) sort: Option<Column>,
-    /// Time to look back
-    #[arg(long, value_name = "DURATION", default_value = "1m")]
+    /// Time to look back: 10s, 1m or 5m
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_window)]
     pub(super) window: Window,
     /// Maximum number of rows
     #[arg(long, value_name = "N", value_parser = parse_limit)]
@@ -106,6 +107,12 @@ pub(super) enum Window {
     Minute = 60,
     #[value(name = "5m")]
     FiveMinutes = 300,
+}
+
+fn parse_window(text: &str) -> Result<Window, &'static str> {
+    let typed = pintle_input::duration::parse(text).ok();
+    let mut windows = Window::value_variants().iter().copied();
+    windows.find(|window| Some(Duration::from_secs(*window as u64)) == typed).ok_or("expected 10s, 1m or 5m")
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -66,7 +66,12 @@ fn parse(
         return Err(usage(format!("{file}: {duplicate}")));
     }
     let entries = match &parsed.value {
-        Value::Null => return Ok(Vec::new()),
+        // etcd would start with its defaults, and so without TLS and in another directory.
+        Value::Null => {
+            return Err(usage(format!(
+                "{file} has no settings; add them, such as `name: a`, or leave out --config-file"
+            )));
+        }
         value => value.as_map().ok_or_else(|| usage(format!("{file}: expected a mapping")))?,
     };
 

@@ -47,7 +47,8 @@ impl TokenFile {
     pub fn load(path: &Path) -> Result<TokenFile, TokenFileError> {
         let failed = |problem| TokenFileError { path: path.to_owned(), problem };
 
-        let bytes = std::fs::read(path).map_err(|error| failed(Problem::Unreadable(error)))?;
+        let bytes = pintle_input::file::read_text_or_bytes(path)
+            .map_err(|error| failed(Problem::Unreadable(error)))?;
         let tokens = read(&bytes, path).map_err(failed)?;
         Ok(TokenFile(tokens))
     }
@@ -135,8 +136,11 @@ fn likely_mistake(columns: &[Vec<u8>]) -> Option<&'static str> {
     if columns.len() > 4 {
         return Some("has more than 4 columns; put its groups in quotes");
     }
-    if columns[0].starts_with("\u{feff}".as_bytes()) {
-        return Some("begins with a byte order mark, which is taken as a part of its token");
+    let mut values = columns.iter().flat_map(|column| column.split(|byte| *byte == b','));
+    if values.any(|value| value.trim_ascii() != value) {
+        return Some(
+            "has spaces around a value, which become a part of it; write it as token,user,uid,\"group1,group2\"",
+        );
     }
     None
 }
@@ -307,7 +311,8 @@ mod tests {
         assert!(mistake("t1,bob,u1\rt2,eve,u2\r").unwrap().contains("carriage return"));
         assert!(mistake("t1,bob,u1,\"dev\nt2,eve,u2,ops\"\n").unwrap().contains("further lines"));
         assert!(mistake("t1,bob,u1,dev,ops\n").unwrap().contains("more than 4 columns"));
-        assert!(mistake("\u{feff}t1,bob,u1\n").unwrap().contains("byte order mark"));
+        assert!(mistake("t1, bob,u1\n").unwrap().contains("spaces around a value"));
+        assert!(mistake("t1,bob,u1,\"dev, ops\"\n").unwrap().contains("spaces around a value"));
     }
 
     #[test]

@@ -11,8 +11,8 @@ use clap::{Args, Subcommand};
 use futures_util::future::BoxFuture;
 use pintle_archive::{Archive, Settings};
 use pintle_command::failure::{Failure, failed};
-use pintle_command::go_syntax::duration;
 use pintle_command::signals::Signals;
+use pintle_input::duration::{self, DurationError};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -68,7 +68,7 @@ struct RunArgs {
 }
 
 fn interval(text: &str) -> Result<Duration, String> {
-    let interval = duration(text)?;
+    let interval = duration::parse(text).map_err(|error| error.to_string())?;
     if !(Duration::from_millis(10)..=Duration::from_secs(3600)).contains(&interval) {
         return Err("expected a duration from 10ms to 1h".to_owned());
     }
@@ -76,8 +76,8 @@ fn interval(text: &str) -> Result<Duration, String> {
 }
 
 /// As in etcd's flags, 0 turns a limit off.
-fn limit(text: &str) -> Result<Duration, String> {
-    duration(text).map(|limit| if limit.is_zero() { Duration::MAX } else { limit })
+fn limit(text: &str) -> Result<Duration, DurationError> {
+    duration::parse(text).map(|limit| if limit.is_zero() { Duration::MAX } else { limit })
 }
 
 pub(super) async fn run(

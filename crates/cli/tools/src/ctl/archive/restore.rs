@@ -25,10 +25,10 @@ pub(in crate::ctl) struct FromArchiveArgs {
     /// Directory or s3:// URL of an archive, in place of FILE; restores its last revision by default
     #[arg(long, value_name = "URL", conflicts_with = "file", help_heading = HEADING)]
     pub(in crate::ctl) from: Option<String>,
-    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, or '10m ago'
+    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
     #[arg(long, value_name = "TIME", conflicts_with = "file", help_heading = HEADING)]
-    #[arg(value_parser = Timestamp::parse)]
-    to_time: Option<Timestamp>,
+    #[arg(value_parser = crate::history_client::Moment::parse_target)]
+    to_time: Option<Target>,
     /// Revision to restore
     #[arg(long, value_name = "REVISION", conflicts_with_all = ["file", "to_time"], help_heading = HEADING)]
     to_revision: Option<u64>,
@@ -44,11 +44,7 @@ pub(in crate::ctl) struct FromArchiveArgs {
 
 impl FromArchiveArgs {
     fn target(&self) -> Target {
-        match (self.to_time, self.to_revision) {
-            (Some(time), _) => Target::Time(time),
-            (None, Some(revision)) => Target::Revision(revision),
-            (None, None) => Target::Latest,
-        }
+        self.to_time.or(self.to_revision.map(Target::Revision)).unwrap_or(Target::Latest)
     }
 }
 
@@ -89,16 +85,15 @@ fn restore(
     Ok((restored, moment))
 }
 
-/// Writes the state of an archive at a time, or its last one, to a new backup.
+/// Writes the state of an archive at a moment to a new backup.
 pub(crate) async fn save_moment(
     url: &str,
     keys: Keys,
-    time: Option<Timestamp>,
+    target: Target,
     timeline: Option<u32>,
     path: &Path,
 ) -> Result<Moment, Failure> {
     let reader = Archive::open(url, keys).map_err(failed)?.reader().await.map_err(failed)?;
-    let target = time.map_or(Target::Latest, Target::Time);
     let moment = reader.locate(target, timeline).await.map_err(failed)?;
     check_choice(&reader, &moment, target, timeline)?;
 
@@ -229,7 +224,7 @@ pub(in crate::ctl) fn stored(record: pintle_archive::Record) -> Record {
 /// Lines that say which moment was restored.
 pub(in crate::ctl) fn describe(args: &FromArchiveArgs, moment: &Moment) -> String {
     let mut text = format!("State of {moment}\n");
-    if let Some(time) = args.to_time {
+    if let Some(Target::Time(time)) = args.to_time {
         text += &match moment.uncertain_since {
             Some(since) => format!("It has no change after {time}, and may lack changes after {since}\n"),
             None => format!("It is the state at {time}\n"),

@@ -11,7 +11,7 @@ pub(crate) use source::Source;
 use super::progress::{self, Progress};
 use super::scratch_dir::ScratchDir;
 use crate::api_client::ApiClient;
-use pintle_archive::Timestamp;
+use pintle_archive::Target;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::printable;
 use pintle_config::CopyConfig;
@@ -37,10 +37,10 @@ pub struct SourceArgs {
     /// s3:// URL of an archive
     #[arg(long, value_name = "SOURCE", help_heading = HEADING)]
     pub from: Option<String>,
-    /// Time in the archive: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, or '10m ago'
+    /// Time in the archive: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
     /// [default: its end]
-    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse, requires = "from", help_heading = HEADING)]
-    pub(crate) at: Option<Timestamp>,
+    #[arg(long, value_name = "TIME", value_parser = crate::history_client::Moment::parse_target, requires = "from", help_heading = HEADING)]
+    pub(crate) at: Option<Target>,
     /// Revision in the archive, in place of a time
     #[arg(long, alias = "to-revision", value_name = "REVISION", requires = "from", conflicts_with = "at", help_heading = HEADING, hide_short_help = true)]
     pub(crate) at_revision: Option<u64>,

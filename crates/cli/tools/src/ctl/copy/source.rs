@@ -158,8 +158,7 @@ impl ArchivedState {
         let keys = Keys::read(&archive.key_file).map_err(failed)?;
         let reader = Archive::open(&archive.url, keys).map_err(failed)?.reader().await.map_err(failed)?;
 
-        let target =
-            args.at.map(Target::Time).or(args.at_revision.map(Target::Revision)).unwrap_or(Target::Latest);
+        let target = args.at.or(args.at_revision.map(Target::Revision)).unwrap_or(Target::Latest);
         let moment = reader.locate(target, args.timeline).await.map_err(failed)?;
         check_choice(&reader, &moment, target, args.timeline)?;
 

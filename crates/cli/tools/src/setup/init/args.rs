@@ -8,7 +8,6 @@ use crate::setup::host::{Endpoint, Host, listed};
 use crate::setup::issued::Issued;
 use clap::{ArgAction, Args};
 use pintle_command::failure::Failure;
-use pintle_command::go_syntax;
 use pintle_command::pki::Renewal;
 use pintle_meta::KubernetesVersion;
 use std::collections::BTreeSet;
@@ -23,7 +22,7 @@ const REMEMBERED: &str = "Settings, which later runs remember";
 pub struct InitArgs {
     /// IP addresses or DNS names of the machines, by which they reach each other; needed only the first time
     // They must stand together, so that a word after a flag, as in `--extra-names a b`, does not become a machine.
-    #[arg(value_name = "HOST", num_args = 1.., action = ArgAction::Set, value_parser = machine, conflicts_with_all = ["add", "remove"])]
+    #[arg(value_name = "HOST", num_args = 1.., value_delimiter = ',', action = ArgAction::Set, value_parser = machine, conflicts_with_all = ["add", "remove"])]
     hosts: Vec<Host>,
     /// Directory for the CAs, the administrator's kubeconfig and the bundles
     #[arg(long, value_name = "DIR", default_value = "cluster")]
@@ -47,7 +46,7 @@ pub struct InitArgs {
     #[arg(long)]
     pub(super) rotate_key: bool,
     /// Write only admin.conf and one set of certificates for all these names, for Compose, Helm or your own units
-    #[arg(long, value_name = "NAME", num_args = 1.., value_parser = parse_name)]
+    #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',', value_parser = parse_name)]
     #[arg(conflicts_with_all = ["hosts", "add", "remove", "revoke", "rotate_key", "kubeadm", "image", "backup_to", "endpoint", "extra_names", "kubernetes_version", "controllers"])]
     pub(super) certificates_for: Vec<Host>,
     /// Print what would change, and change nothing
@@ -69,7 +68,7 @@ pub struct InitArgs {
     #[arg(long, value_name = "HOSTS", value_delimiter = ',', help_heading = REMEMBERED)]
     extra_names: Option<Vec<Host>>,
     /// Version of Kubernetes that the API servers serve, such as 1.35
-    #[arg(long, value_name = "VERSION", value_parser = KubernetesVersion::parse_served, help_heading = REMEMBERED)]
+    #[arg(long, value_name = "VERSION", value_parser = KubernetesVersion::parse_served_release, help_heading = REMEMBERED)]
     kubernetes_version: Option<KubernetesVersion>,
     /// Run the built-in controllers, for a cluster without kube-controller-manager
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = REMEMBERED)]
@@ -77,7 +76,7 @@ pub struct InitArgs {
     /// Range of ClusterIPs, which can't be changed later; 10.96.0.0/12 if not set, or fd00:10:96::/112 with IPv6
     #[arg(long, value_name = "CIDR", help_heading = REMEMBERED)]
     service_cluster_ip_range: Option<String>,
-    /// How long new certificates last; 8760h if not set. CAs last ten years
+    /// How long new certificates last; 365d if not set. CAs last ten years
     #[arg(long, value_name = "DURATION", value_parser = validity_seconds, help_heading = REMEMBERED)]
     pub(super) validity: Option<u32>,
 }
@@ -256,8 +255,9 @@ fn image(text: &str) -> Result<String, &'static str> {
 }
 
 pub(in crate::setup) fn validity_seconds(text: &str) -> Result<u32, String> {
-    match u32::try_from(go_syntax::duration(text)?.as_secs()) {
+    let validity = pintle_input::duration::parse(text).map_err(|error| error.to_string())?;
+    match u32::try_from(validity.as_secs()) {
         Ok(seconds) if (60..=10 * YEAR_SECONDS).contains(&seconds) => Ok(seconds),
-        _ => Err("expected 1m to 87600h".to_owned()),
+        _ => Err("expected 1m to 3650d".to_owned()),
     }
 }

@@ -1,5 +1,6 @@
 //! `pintle install`: places the files of a bundle, and starts the services or prepares the machine for kubeadm.
 
+mod first_write;
 mod kubeadm;
 mod machine;
 mod others;
@@ -24,7 +25,7 @@ use super::cluster::Installation;
 use super::host::listed;
 use clap::Args;
 use pintle_command::failure::Failure;
-use pintle_command::{clock, go_syntax, runtime};
+use pintle_command::{clock, runtime};
 use pintle_meta::time::Time;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -57,7 +58,7 @@ pub struct InstallArgs {
     #[arg(long)]
     no_start: bool,
     /// How long to wait until the servers are ready, and for the other machines during the rotation of a key
-    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = go_syntax::duration)]
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = pintle_input::duration::parse)]
     timeout: Duration,
 }
 

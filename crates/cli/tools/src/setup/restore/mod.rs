@@ -17,9 +17,9 @@ use super::install::{Places, check_root, installed};
 use super::layout::ARCHIVE_KEY;
 use crate::ctl::{ScratchDir, save_moment};
 use clap::Args;
-use pintle_archive::{Keys, Timestamp};
+use pintle_archive::{Keys, Target};
 use pintle_command::failure::{Failure, failed};
-use pintle_command::{clock, go_syntax, runtime};
+use pintle_command::{clock, runtime};
 use servers::Servers;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -47,9 +47,9 @@ pub struct RestoreArgs {
     /// Snapshot of this cluster, from `pintle ctl snapshot save` or etcdctl
     #[arg(value_name = "SNAPSHOT", required_unless_present_any = ["to_time", "from"], conflicts_with_all = ["to_time", "from"])]
     snapshot: Option<PathBuf>,
-    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, or '10m ago'
-    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse)]
-    to_time: Option<Timestamp>,
+    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
+    #[arg(long, value_name = "TIME", value_parser = crate::history_client::Moment::parse_target)]
+    to_time: Option<Target>,
     /// Directory or s3:// URL of the backups, in place of this member's history; without --to-time, their last moment
     #[arg(long, value_name = "URL")]
     from: Option<String>,
@@ -63,7 +63,7 @@ pub struct RestoreArgs {
     #[arg(long)]
     dry_run: bool,
     /// How long to wait for a majority of the machines
-    #[arg(long, value_name = "DURATION", default_value = "30m", value_parser = go_syntax::duration)]
+    #[arg(long, value_name = "DURATION", default_value = "30m", value_parser = pintle_input::duration::parse)]
     timeout: Duration,
 }
 
@@ -187,7 +187,8 @@ async fn save_history(
 
     let path = directory.join("snapshot.db");
     let saved = async {
-        save_moment(url, Keys::read(&key_file).map_err(failed)?, args.to_time, args.timeline, &path).await
+        let target = args.to_time.unwrap_or(Target::Latest);
+        save_moment(url, Keys::read(&key_file).map_err(failed)?, target, args.timeline, &path).await
     };
     let moment = saved.await.map_err(|failure| match args.from {
         Some(_) => failure,

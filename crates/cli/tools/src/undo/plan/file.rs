@@ -12,7 +12,7 @@ use pintle_meta::Object;
 use pintle_reports::history::NamespaceIdentity;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
-use std::fs::{self, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
@@ -66,11 +66,11 @@ impl PlanFile {
     /// Fails for the plan of another cluster.
     pub(in crate::undo) async fn load(path: &Path, target: Target<'_>) -> Result<PlanFile, Failure> {
         let help = "name a file that --save-plan has written";
-        let json = fs::read(path)
+        let json = pintle_input::file::read(path)
             .map_err(|error| Failure::with_help(format!("{}: {error}", path.display()), help))?;
         // The error may quote the value of a Secret.
         let file =
-            serde_json::from_slice::<PlanFile>(&json).ok().filter(|file| (1..=FORMAT).contains(&file.format));
+            serde_json::from_str::<PlanFile>(&json).ok().filter(|file| (1..=FORMAT).contains(&file.format));
         let mut file = file.ok_or_else(|| {
             Failure::with_help(format!("{} is no plan that this release can read", path.display()), help)
         })?;

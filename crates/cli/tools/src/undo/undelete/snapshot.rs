@@ -12,6 +12,7 @@ use crate::undo::removals::{Removal, caused_by};
 use crate::undo::step::{Action, Former, Step};
 use crate::undo::{NO_NAMESPACE, Work, rules};
 use bytes::Bytes;
+use pintle_archive::Target;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::printable;
 use pintle_history::{ObjectKey, Objects, Unreadable};
@@ -54,9 +55,11 @@ pub(super) async fn select(
 ) -> Result<Work, Failure> {
     let source_args = copy::SourceArgs {
         from: Some(from.to_owned()),
-        at: when.and_then(|when| if let When::Time(time) = when { Some(time) } else { None }),
-        at_revision: when
-            .and_then(|when| if let When::Revision(revision) = when { Some(revision) } else { None }),
+        at: when.map(|when| match when {
+            When::Time(time) => Target::Time(time),
+            When::Revision(revision) => Target::Revision(revision),
+        }),
+        at_revision: None,
         timeline: args.timeline,
         archive_key_file: args.source.key.archive_key_file.clone(),
         prefix: args.source.etcd_prefix.clone(),

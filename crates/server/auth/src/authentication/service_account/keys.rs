@@ -143,12 +143,12 @@ impl VerificationKeys {
 }
 
 fn signing_key(path: &Path) -> Result<SigningKey, KeyProblem> {
-    let text = std::fs::read(path)?;
+    let text = pintle_input::file::read_text_or_bytes(path)?;
     SigningKey::from_pem(&text).ok_or_else(|| KeyProblem::NoPrivateKey(PrivateKey::why_unusable(&text)))
 }
 
 fn public_keys(path: &Path) -> Result<Vec<PublicKey>, KeyProblem> {
-    let text = std::fs::read(path)?;
+    let text = pintle_input::file::read_text_or_bytes(path)?;
     let keys = keys_from_pem(&text);
     if keys.is_empty() {
         return Err(KeyProblem::NoPublicKey(PrivateKey::why_unusable(&text)));

@@ -103,7 +103,7 @@ enum Problem {
 
 /// Upstream: abac.NewFromFile
 fn load_policies(path: &Path) -> Result<Vec<Policy>, PolicyFileError> {
-    let read = std::fs::read(path);
+    let read = pintle_input::file::read_text_or_bytes(path);
     let text = read.map_err(|error| PolicyFileError::Unreadable { path: path.to_owned(), error })?;
 
     let mut warnings = Vec::new();
@@ -139,7 +139,6 @@ fn read_lines(text: &[u8], warnings: &mut Vec<String>) -> Result<Vec<Policy>, In
 
 /// The trimmed lines, which end with LF, CR LF or CR.
 fn lines(text: &[u8]) -> Vec<&[u8]> {
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
     let has_only_cr = !text.trim_ascii().contains(&b'\n');
 
     let mut lines = Vec::new();
@@ -239,7 +238,7 @@ mod tests {
     fn all_line_ends_and_a_byte_order_mark_are_read() {
         for text in [
             "{\"user\":\"a\"}\r{\"user\":\"b\"}\r",
-            "\u{feff}# comment\r{\"user\":\"a\"}\r\r{\"user\":\"b\"}",
+            "# comment\r{\"user\":\"a\"}\r\r{\"user\":\"b\"}",
             "# comment\r\n{\"user\":\"a\"}\r\n{\"user\":\r\"b\"}\n",
         ] {
             let mut warnings = Vec::new();

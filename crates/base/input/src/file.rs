@@ -1,0 +1,89 @@
+//! Text files, however an editor has saved them: in UTF-8 or UTF-16, with a byte order mark, or with CRLF line ends.
+//!
+//! YAML files don't need this module, because the YAML parser decodes the same forms itself, as upstream's does.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+use std::path::Path;
+
+/// Size from which a file is refused, so that a wrong path such as `/dev/zero` can't use up the memory.
+const BYTES_MAX: u64 = 512 << 20;
+
+/// Bytes that are not valid in their encoding. The error quotes none of them, because the file may be secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line} is neither UTF-8 nor UTF-16; save the file as UTF-8")]
+pub struct NotText {
+    line: usize,
+}
+
+/// The text of a file, without a byte order mark and with LF line ends.
+///
+/// # Errors
+/// If the file can't be read, is too large, or is [no text](NotText).
+pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
+    decode(&read_bounded(path.as_ref())?).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
+}
+
+/// Like [`read`], for formats that allow other bytes. A file that is no text is returned as it is, such as a certificate
+/// in DER, or one in PEM with a comment in Latin-1.
+///
+/// # Errors
+/// If the file can't be read, or is too large.
+pub fn read_text_or_bytes(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    let bytes = read_bounded(path.as_ref())?;
+    Ok(decode(&bytes).map_or(bytes, String::into_bytes))
+}
+
+/// Like [`read`], for bytes that come from elsewhere, such as the standard input.
+///
+/// # Errors
+/// [`NotText`].
+pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
+    match decode_lossy(bytes) {
+        (text, None) => Ok(text),
+        (_, Some(error)) => Err(error),
+    }
+}
+
+/// Like [`decode`], but invalid bytes become U+FFFD, and the error is returned beside the text.
+pub fn decode_lossy(bytes: &[u8]) -> (String, Option<NotText>) {
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
+    let error = has_errors.then(|| {
+        let valid = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+        NotText { line: valid.split('\n').count() }
+    });
+    (text.replace("\r\n", "\n"), error)
+}
+
+fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > BYTES_MAX {
+        let problem = format!("the file has more than {} MiB", BYTES_MAX >> 20);
+        return Err(io::Error::new(ErrorKind::FileTooLarge, problem));
+    }
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_forms_give_the_same_text() {
+        let clean = "name: é😀\nvalue: a\tb \n";
+        let windows = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
+        let little_endian = Vec::from_iter(windows.encode_utf16().flat_map(u16::to_le_bytes));
+        let big_endian = Vec::from_iter(windows.encode_utf16().flat_map(u16::to_be_bytes));
+
+        for bytes in [clean.as_bytes(), windows.as_bytes(), &little_endian, &big_endian] {
+            assert_eq!(decode(bytes).unwrap(), clean);
+        }
+    }
+
+    #[test]
+    fn other_encoding_is_named_with_its_line() {
+        assert_eq!(decode(b"a\r\nb\n\xe9\n"), Err(NotText { line: 3 }));
+        assert_eq!(decode(b"\xff\xfea"), Err(NotText { line: 1 }));
+    }
+}
