@@ -101,7 +101,7 @@ impl Results {
         report.json_file.as_ref().map_or(Ok(()), |path| write(path, &self.json()))
     }
 
-    pub(super) fn largest_ratio(&self) -> f64 {
+    fn largest_ratio(&self) -> f64 {
         self.lines.iter().filter_map(Line::last_ratio).fold(1.0, f64::max)
     }
 

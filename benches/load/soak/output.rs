@@ -1,14 +1,13 @@
 //! The report of a soak test as a page with plots, and as JSON.
 
-use crate::plot::{self, Curve};
 use pintle_meta::value::to_pretty_json;
 use pintle_meta::{Map, Value};
+use pintle_plot::{Color, Panel, Scale, Series, Timeline};
 use pintle_soak::{Report, Row, Verdict};
 use std::collections::BTreeMap;
 
 pub(super) fn page(title: &str, table: &str, report: &Report) -> String {
-    let plots: Vec<String> = report.rows.iter().map(plot_of).collect();
-    plot::page_of(title, table, &plots)
+    pintle_plot::page(title, table, report.rows.iter().map(plot_of))
 }
 
 pub(super) fn json(title: &str, report: &Report, failures: &BTreeMap<String, u64>) -> Vec<u8> {
@@ -23,17 +22,18 @@ pub(super) fn json(title: &str, report: &Report, failures: &BTreeMap<String, u64
     to_pretty_json(&Value::Map(map))
 }
 
-fn plot_of(row: &Row) -> String {
+fn plot_of(row: &Row) -> Timeline {
     let samples = row.series.values().map(|(at, value)| (at.as_secs_f64(), row.in_unit(value)));
     let parts = row.trend.parts.iter();
     let levels =
         parts.flat_map(|part| [part.from, part.to].map(|at| (at.as_secs_f64(), row.in_unit(part.level))));
 
-    let curves = [
-        Curve { name: "samples", class: "a", points: samples.collect() },
-        Curve { name: "level of each part", class: "b", points: levels.collect() },
+    let series = [
+        Series::line("samples", Color::Blue, samples),
+        Series::line("level of each part", Color::Orange, levels),
     ];
-    plot::plot(&format!("{}: {}", row.title(), row.conclusion()), &curves)
+    let panel = Panel::new(format!("{}: {}", row.title(), row.conclusion()), Scale::Linear, series);
+    Timeline { panels: vec![panel], ..Timeline::default() }
 }
 
 /// In bytes and seconds.

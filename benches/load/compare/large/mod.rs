@@ -9,10 +9,10 @@ use crate::client::Client;
 use crate::cluster::{LargeCluster, Population};
 use crate::control_plane::{ControlPlane, Program, Shape};
 use crate::failure::Failure;
+use crate::fanout;
 use crate::machine::Machine;
 use crate::objects::Kind;
 use crate::report::{OutputArgs, write};
-use crate::{fanout, plot};
 use clap::builder::RangedU64ValueParser;
 use pintle_benches::usage;
 use pintle_meta::Value;
@@ -80,8 +80,10 @@ impl LargeArgs {
             runs.push(steps);
 
             if let Some(path) = &self.chart {
-                let plots: Vec<_> = runs.iter().map(Steps::plot).collect();
-                write(path, plot::page_of("Large clusters", &text, &plots).as_bytes())?;
+                write(
+                    path,
+                    pintle_plot::page("Large clusters", &text, runs.iter().map(Steps::plot)).as_bytes(),
+                )?;
             }
             if let Some(path) = &report.json_file {
                 let runs = runs.iter().map(Steps::json).collect();

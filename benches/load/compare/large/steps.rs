@@ -4,9 +4,9 @@ use super::prober::Prober;
 use crate::compare::results::{align, number};
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
-use crate::plot::{Curve, plot};
 use pintle_benches::usage;
 use pintle_meta::Value;
+use pintle_plot::{Color, Panel, Scale, Series, Timeline};
 use std::collections::HashMap;
 use std::io;
 use std::time::Duration;
@@ -129,19 +129,22 @@ impl Steps {
     }
 
     /// Plots the memory at the end of each step over the time.
-    pub(super) fn plot(&self) -> String {
-        let curve = |name, class, cost: fn(&Step) -> &Cost| {
+    pub(super) fn plot(&self) -> Timeline {
+        let curve = |name: &str, color, cost: fn(&Step) -> &Cost| {
             let mut seconds = 0.0;
             let mut points = vec![(0.0, 0.0)];
             for step in &self.done {
                 seconds += step.time.as_secs_f64();
                 points.push((seconds, cost(step).peak_megabytes));
             }
-            Curve { name, class, points }
+            Series::line(name, color, points)
         };
-        let curves =
-            [curve("API server", "a", |step| &step.apiservers), curve("member", "b", |step| &step.members)];
-        plot(&format!("{} Pods: peak memory, MB", self.pods), &curves)
+        let curves = [
+            curve("API server", Color::Blue, |step| &step.apiservers),
+            curve("member", Color::Purple, |step| &step.members),
+        ];
+        let panel = Panel::new(format!("{} Pods: peak memory, MB", self.pods), Scale::Linear, curves);
+        Timeline { panels: vec![panel], ..Timeline::default() }
     }
 }
 
