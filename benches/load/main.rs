@@ -1,11 +1,10 @@
 //! Load generator for any Kubernetes API server: requests, lists, leases and watches, with the CPU time and memory of
-//! the server. It has a single thread, to leave the other cores to the server; only `flood-bench`, `large` and `matrix` add more.
+//! the server. It has a single thread, to leave the other cores to the server; only `large` and `matrix` add more.
 //!
 //! A command and its flags are in one module. All send their requests through `client`. Those that start their own
 //! servers do so with `control_plane`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
-mod api_bench;
 mod args;
 mod clean;
 mod client;
@@ -14,14 +13,11 @@ mod compare;
 mod control_plane;
 mod crds;
 mod encoding;
-mod expensive;
 mod failure;
 mod fanout;
-mod flood_bench;
 mod frames;
 mod listing;
 mod lists;
-mod livez;
 mod machine;
 mod manifests;
 mod matrix;
@@ -39,17 +35,14 @@ mod thread;
 mod watchers;
 mod webhook;
 
-use api_bench::ApiBenchArgs;
 use args::{EndpointArgs, endpoint};
 use clap::{Parser, Subcommand};
 use cluster::ClusterArgs;
-use compare::{BareServer, CapacityArgs, CompareArgs, EqualLoadArgs, LargeArgs, TenantsArgs};
+use compare::{CompareArgs, EqualLoadArgs, LargeArgs, TenantsArgs};
 use crds::Crds;
 use failure::Failure;
 use fanout::{Fanout, Idle};
-use flood_bench::FloodArgs;
 use lists::Lists;
-use livez::Livez;
 use machine::Machine;
 use matrix::MatrixArgs;
 use measure::Measured;
@@ -106,8 +99,6 @@ enum Work {
     Watch(Fanout),
     /// Keep watches open without events
     Idle(Idle),
-    /// Probe /livez during requests with the largest objects that the API accepts, or during expensive small ones
-    Livez(Livez),
     /// Create objects, and keep them
     Fill(Requests),
     /// Install CustomResourceDefinitions, create an object of each kind, read OpenAPI, and start an informer for each kind
@@ -119,21 +110,12 @@ enum Work {
     Soak(SoakArgs),
     /// Start several API servers, and compare the costs of the same requests
     Compare(CompareArgs),
-    /// Start control planes, and find the largest cluster that each carries through the kill of an API server
-    Capacity(CapacityArgs),
     /// Start control planes in turn, and compare their CPU time, memory and latency for the same cluster
     EqualLoad(EqualLoadArgs),
     /// Start a control plane, and take a million Pods and a million watches through maintenance and a failure
     Large(LargeArgs),
     /// Start many API servers on one storage, measure the cost of each, and let one flood the storage
     Tenants(TenantsArgs),
-    /// One of the processes with which `compare` measures its limit
-    #[command(hide = true)]
-    BareServer(BareServer),
-    /// Start an API server, and measure its CPU time for reads and writes of a Pod
-    ApiBench(ApiBenchArgs),
-    /// Start API servers, and measure the latency of one client while another one floods them
-    FloodBench(FloodArgs),
     /// Start API servers, and check their limits under each kind of expensive request
     Matrix(MatrixArgs),
     /// Delete all namespaces and objects that this program has created
@@ -165,21 +147,13 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::List(lists) => lists::run(lists, &endpoint(&args.endpoint).await?, pids).await?,
         Work::Watch(fanout) => fanout::run(fanout, &[endpoint(&args.endpoint).await?], pids).await?,
         Work::Idle(idle) => fanout::idle(idle, &endpoint(&args.endpoint).await?, pids).await?,
-        Work::Livez(livez) => livez::run(livez, &endpoint(&args.endpoint).await?, pids).await?,
         Work::Crds(crds) => crds::run(crds, &endpoint(&args.endpoint).await?, pids).await?,
         Work::Cluster(cluster) => cluster::run(cluster, &[endpoint(&args.endpoint).await?], pids).await?,
         Work::Soak(soak) => return soak::run(soak, &args.endpoint, &args.report).await,
         Work::Compare(compare) => return run_comparison(compare::run(compare, &args.report), args).await,
-        Work::Capacity(capacity) => return run_comparison(capacity.run(&args.report), args).await,
         Work::Large(large) => return run_comparison(large.run(&args.report), args).await,
         Work::EqualLoad(equal) => return run_comparison(equal.run(&args.report), args).await,
         Work::Tenants(tenants) => return run_comparison(tenants.run(&args.report), args).await,
-        Work::BareServer(server) => {
-            server.serve()?;
-            return Ok(ExitCode::SUCCESS);
-        }
-        Work::ApiBench(bench) => return run_benchmark(api_bench::run(bench), args).await,
-        Work::FloodBench(bench) => return run_benchmark(flood_bench::run(bench), args).await,
         Work::Matrix(matrix) => return run_benchmark(matrix::run(matrix), args).await,
         Work::Clean => {
             let namespaces = clean::run(&endpoint(&args.endpoint).await?).await?;

@@ -14,7 +14,6 @@ mod objectives;
 mod rollout;
 mod setup;
 mod steady;
-mod trial;
 mod watch;
 
 pub(crate) use actor::RETRIED;
@@ -22,7 +21,6 @@ pub(crate) use args::ClusterArgs;
 pub(crate) use kubelet::LEASES;
 pub(crate) use large::{LargeCluster, Population};
 pub(crate) use steady::{SteadyCost, SteadyLoad};
-pub(crate) use trial::Trial;
 
 use crate::client::{Client, drain};
 use crate::control_plane::raise_open_files_limit;

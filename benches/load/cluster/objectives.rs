@@ -94,14 +94,6 @@ impl Recorder {
         }
     }
 
-    /// The highest 99th percentile of the selected kinds of requests.
-    pub(super) fn worst_p99(&self, is_selected: impl Fn(Scope, &str) -> bool) -> Duration {
-        let latencies = self.latencies.lock();
-        let selected =
-            latencies.iter().filter(|((scope, name), _)| is_selected(*scope, name) && !is_rare(name));
-        selected.map(|(_, histogram)| p99(histogram)).max().unwrap_or_default()
-    }
-
     /// The 99th percentile of all selected requests for single objects together.
     pub(super) fn common_p99(&self, is_selected: impl Fn(&str) -> bool) -> Duration {
         let mut all = Meter::histogram();

@@ -2,10 +2,10 @@
 
 use super::kubelet::RENEW_LEASE;
 use super::rollout::Rollouts;
-use super::trial::observe;
 use super::{Cluster, ClusterArgs, LAST_RESPONSE_WITHIN, setup};
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
+use crate::measure::{Meter, measure};
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -51,12 +51,16 @@ impl SteadyLoad<'_> {
             let Some(rollouts) = &mut rollouts else { return Ok(()) };
             rollouts.work(self.cluster.pod_rate(), seconds).await
         };
-        let measure = async {
+        let observe = async {
             sleep(Duration::from_secs(self.warm_up_seconds.into())).await;
             cluster.recorder.forget_latencies();
-            observe(plane, Duration::from_secs(self.cluster.seconds.into())).await
+            let wait = async {
+                sleep(Duration::from_secs(self.cluster.seconds.into())).await;
+                Ok(())
+            };
+            measure(String::new(), "requests", &plane.pids(), &Meter::new(), wait).await
         };
-        let all = async { try_join!(cluster.work(own_part.pod_rate(), seconds), roll_out, measure) };
+        let all = async { try_join!(cluster.work(own_part.pod_rate(), seconds), roll_out, observe) };
         let ((), (), measured) = timeout(Duration::from_secs(seconds.into()) + LAST_RESPONSE_WITHIN, all)
             .await
             .map_err(|_| Failure::Wrong(format!("work is left {LAST_RESPONSE_WITHIN:?} after the end")))??;

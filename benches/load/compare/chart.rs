@@ -1,7 +1,6 @@
-//! Bar charts of the costs and of the largest clusters.
+//! The bar chart of the costs.
 
 use super::results::{Line, Results, number};
-use crate::cluster::Trial;
 use pintle_plot::{Bar, Bars};
 
 pub(super) fn svg(results: &Results) -> String {
@@ -14,24 +13,6 @@ pub(super) fn svg(results: &Results) -> String {
         notes: [explanation.to_owned()].into_iter().chain(results.settings.clone()).collect(),
         bars: results.lines.iter().map(bar).collect(),
         reference: Some((1.0, "equal".to_owned())),
-        footer: results.machine.to_string(),
-    };
-    chart.to_string()
-}
-
-/// One bar for each server. `largest` has the trial of its largest cluster, and whether that is only a lower bound.
-pub(super) fn capacity_svg(results: &Results, largest: &[(Trial, bool)]) -> String {
-    let bar = |(label, (trial, is_lower_bound)): (&String, &(Trial, bool))| Bar {
-        name: label.clone(),
-        value: Some(trial.nodes as f64),
-        label: format!("{}{} nodes", if *is_lower_bound { "at least " } else { "" }, trial.nodes),
-        remark: format!("{:.0} MB", trial.total.peak_memory),
-    };
-    let chart = Bars {
-        title: "The largest cluster on the same machine".to_owned(),
-        notes: results.settings.clone(),
-        bars: results.labels.iter().zip(largest).map(bar).collect(),
-        reference: None,
         footer: results.machine.to_string(),
     };
     chart.to_string()

@@ -1,13 +1,10 @@
 //! `pintle-load compare`: starts several API servers with the settings of production, and gives each the same load.
 //!
 //! The servers take turns within each row, so that a machine whose speed drifts affects all of them alike.
-//! The commands `capacity`, `equal-load` and `tenants` name their servers and report their results in the same way.
+//! The commands `equal-load` and `tenants` name their servers and report their results in the same way.
 
 mod args;
-mod bare_raft;
-mod bare_tls;
 mod baseline;
-mod capacity;
 mod chart;
 mod counter;
 mod equal_load;
@@ -20,8 +17,6 @@ mod tenants;
 mod worker;
 
 pub(crate) use args::CompareArgs;
-pub(crate) use bare_raft::BareServer;
-pub(crate) use capacity::CapacityArgs;
 pub(crate) use equal_load::EqualLoadArgs;
 pub(crate) use large::LargeArgs;
 pub(crate) use tenants::TenantsArgs;
@@ -71,7 +66,7 @@ pub(crate) fn reject_flags_of_other_commands(
     }
     if !report.pids.is_empty() || report.plot.is_some() || report.allow_errors {
         return Err(Failure::Wrong(
-            "this command does not take --pid, --plot or --allow-errors\nhelp: compare, capacity and large have --chart"
+            "this command does not take --pid, --plot or --allow-errors\nhelp: compare and large have --chart"
                 .to_owned(),
         ));
     }
@@ -172,7 +167,6 @@ async fn measure_row(
 
     if !args.instructions {
         add_details(&mut line, load, &medians, &servers[0]);
-        line.bare_tls = measure_limit(load, &medians[0], &servers[0], args).await?;
     }
     if counts_held {
         let held = column(&medians, |sample| sample.held);
@@ -204,27 +198,6 @@ fn add_details(line: &mut Line, load: &Load, samples: &[Sample], server: &Server
             detail("rate", "throughput", PER_SECOND, |sample| sample.rate),
         ]);
     }
-}
-
-/// The CPU time of the bare messages and syncs, for events and for requests that arrive one by one.
-async fn measure_limit(
-    load: &Load,
-    sample: &Sample,
-    server: &Server,
-    args: &CompareArgs,
-) -> Result<Option<f64>, Failure> {
-    let limit = match (load, server.shape) {
-        (Load::Events(load), _) => {
-            bare_tls::measure(load, sample.event_size, &server.plane.credentials).await?
-        }
-        (Load::Requests(operation, Some(rate)), Some(shape)) => {
-            let count = operation.requests(Some(*rate), args.scale);
-            let requests = bare_raft::Requests { access: operation.access(), count, rate: *rate };
-            bare_raft::measure(requests, shape, &server.plane.credentials).await?
-        }
-        _ => return Ok(None),
-    };
-    Ok(Some(limit))
 }
 
 async fn measure_failover(servers: &mut [Server], args: &CompareArgs) -> Result<[Line; 2], Failure> {

@@ -31,8 +31,6 @@ pub(super) struct Line {
     pub(super) values: Vec<f64>,
     /// Further quantities of the same measurement, which have no bar.
     pub(super) details: Vec<Line>,
-    /// The CPU time of bare servers, which only exchange the messages over TLS, and sync.
-    pub(super) bare_tls: Option<f64>,
     /// For events: the 99th percentile of their delay on each server, in milliseconds.
     pub(super) delays: Vec<f64>,
     /// For events: the writes per second that each server has reached.
@@ -47,7 +45,6 @@ impl Line {
             unit,
             values,
             details: Vec::new(),
-            bare_tls: None,
             delays: Vec::new(),
             write_rates: Vec::new(),
         }
@@ -87,7 +84,6 @@ impl Line {
             ("unit", self.unit.into()),
             ("values", floats(&self.values)),
             ("details", self.details.iter().map(Line::json).collect()),
-            ("bareTls", self.bare_tls.map_or(Value::Null, Value::Float)),
             ("p99DelayMilliseconds", floats(&self.delays)),
             ("writesPerSecond", floats(&self.write_rates)),
         ])
@@ -115,17 +111,9 @@ impl Results {
         }
 
         let mut table = align(&rows);
-        for line in &self.lines {
-            let Some(bare_tls) = line.bare_tls else { continue };
-            table.push_str(&format!("\n{}: bare TLS takes {} µs", line.title, number(bare_tls)));
-
-            if line.delays.is_empty() {
-                table.push_str(", with the messages and syncs of Raft");
-            } else {
-                let delays = numbers(&line.delays);
-                let rates = numbers(&line.write_rates);
-                table.push_str(&format!("; p99 of the delay is {delays} ms at {rates} writes a second"));
-            }
+        for line in self.lines.iter().filter(|line| !line.delays.is_empty()) {
+            let (title, delays, rates) = (&line.title, numbers(&line.delays), numbers(&line.write_rates));
+            table.push_str(&format!("\n{title}: p99 of the delay is {delays} ms at {rates} writes a second"));
         }
         format!("{table}\n{}\n{}\n", self.settings.join("\n"), self.machine)
     }
@@ -233,7 +221,6 @@ pub(super) mod tests {
     fn delays_come_with_the_rates_that_were_reached() {
         let mut results = example();
         let events = &mut results.lines[2];
-        events.bare_tls = Some(0.5);
         events.delays = vec![400.0, 20.0];
         events.write_rates = vec![61.0, 998.0];
 

@@ -48,8 +48,6 @@ pub(super) struct Sample {
     pub(super) p99: f64,
     /// Requests per second; for events, their writes.
     pub(super) rate: f64,
-    /// Mean size of an event.
-    pub(super) event_size: usize,
     /// Number of node heartbeats that have waited for others.
     pub(super) held: f64,
 }
@@ -70,7 +68,6 @@ impl Sample {
             p50: measured.latency(0.5),
             p99: measured.latency(0.99),
             rate: measured.count() as f64 / measured.seconds,
-            event_size: (measured.bytes / measured.count().max(1)) as usize,
             held: 0.0,
         }
     }

@@ -3,7 +3,6 @@
 use super::sample::{NAME, Sample};
 use super::shape::Shape;
 use crate::args::value_name;
-use crate::expensive::TABLE;
 use crate::listing::Listing;
 use clap::ValueEnum;
 use pintle_soak::Call;
@@ -128,7 +127,7 @@ impl Cell {
             }
             Format::Protobuf => PROTOBUF,
             Format::Yaml => "application/yaml",
-            Format::Table => TABLE,
+            Format::Table => "application/json;as=Table;v=v1;g=meta.k8s.io",
             Format::Metadata if self.verb == Verb::List => {
                 "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
             }

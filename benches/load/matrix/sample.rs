@@ -5,7 +5,6 @@ use super::shape::Shape;
 use crate::client::Client;
 use crate::crds;
 use crate::crds::definitions::{self, MEAN_SIZE};
-use crate::expensive::repeated;
 use crate::failure::Failure;
 use crate::retry::retry;
 use pintle_meta::Object;
@@ -172,4 +171,9 @@ impl Sample {
             "versions": versions,
         }})
     }
+}
+
+/// The item this many times, with commas between.
+fn repeated(item: &str, count: usize) -> String {
+    vec![item; count].join(",")
 }

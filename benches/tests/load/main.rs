@@ -1,7 +1,7 @@
 //! Tests of `pintle-load` with a server: each type of load executes and counts its requests.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-mod bare_server;
+mod expensive;
 mod soak;
 
 use pintle_meta::value::parse;
@@ -90,8 +90,6 @@ async fn all_types_of_load_count_their_requests() {
         assert!(count(&results) >= 6 * 20, "{by}: {results:?}");
     }
 
-    let results = run(&server, "livez --seconds 1 --keys 100 --latency-max 60000").await;
-    assert!(count(&results) > 0 && !results["facts"]["apply"].is_empty(), "{results:?}");
     run(&server, "idle --watchers 20 --connections 2 --seconds 1").await;
 
     clean(&server).await;
@@ -121,35 +119,6 @@ spec:
         assert!(served("OpenAPI v3") > 3, "{results:?}");
     }
     server.stop().await;
-}
-
-/// On a server that runs these requests on its workers, a probe waits for a request of every client. So there is about one
-/// probe for 16 requests. Otherwise there are three or more probes for each request, even on a busy machine. The test
-/// asks for one probe for two requests, which is far from both.
-#[tokio::test]
-async fn expensive_requests_stop_neither_probes_nor_small_writes() {
-    let server = Server::start();
-    let clients = 8 * std::thread::available_parallelism().unwrap().get().clamp(2, 4);
-
-    let expenses = ["selectors", "patches", "aliases", "defaults", "cel", "patterns", "columns"];
-    for (seed, expense) in expenses.into_iter().enumerate() {
-        let flags = format!("--expensive {expense} --clients {clients} --seed {seed} --latency-max 60000");
-
-        // A slow machine needs longer for enough probes. The ratio does not depend on the duration.
-        for seconds in [2, 8, 30] {
-            let results = run(&server, &format!("livez {flags} --seconds {seconds}")).await;
-            let requests = |name: &str| -> i64 {
-                results.text_at(&["facts", name]).split(' ').next().unwrap().parse().unwrap()
-            };
-
-            // There are at most 100 probes a second, however many requests a fast machine completes.
-            let least = (20 + requests(expense) / 2).min(20 * seconds);
-            if count(&results) > least && requests("small writes") > least {
-                break;
-            }
-            assert!(seconds < 30, "{results:?}");
-        }
-    }
 }
 
 #[tokio::test]

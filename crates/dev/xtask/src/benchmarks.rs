@@ -14,22 +14,12 @@ const BASELINE: &str = "benches/instructions.txt";
 pub(crate) fn run_briefly() -> Outcome {
     let server = program::server()?;
 
-    let mut api = benchmark("pintle-load", "api-bench --rows=get,create --seconds=1")?;
-    program::run(api.arg("--pintle").arg(&server))?;
-
-    let flags = "flood-bench --servers=pintle-embedded --clients=2 --pods=3 --seconds=0 --settle-seconds=0";
-    program::run(benchmark("pintle-load", flags)?.arg("--pintle").arg(&server))?;
-
     let flags = "compare --scale=0.001 --rounds=1 --clients=2 --watchers=2 --pods=3";
     program::run(benchmark("pintle-load", flags)?.arg(&server))?;
 
     let flags = "compare --scale=0.001 --rounds=1 --clients=1 --watchers=2 --members=3 --apiservers=2 \
         --rate=100 --rows=two-resources,cluster,failover --nodes=2 --pods-per-node=1 \
         --pod-rate=1 --seconds=1";
-    program::run(benchmark("pintle-load", flags)?.arg(&server))?;
-
-    // A missed objective is a result, so a slow machine does not fail this.
-    let flags = "capacity --nodes=4 --pods-per-node=1 --seconds=3";
     program::run(benchmark("pintle-load", flags)?.arg(&server))?;
 
     let flags = "equal-load --nodes=4 --pods-per-node=1 --pod-rate=0.5 --warm-up=0 --seconds=2 --runs=1";

@@ -115,8 +115,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
             let server = args.server()?;
 
             program::run(cargo(&["compare"]).arg(&server))?;
-            program::run(cargo(&["api-bench", "--pintle"]).arg(&server))?;
-            program::run(cargo(&["flood-bench", "--servers=pintle", "--pintle"]).arg(&server))?;
+            program::run(cargo(&["load", "matrix", "--sample=20", "--pintle"]).arg(&server))?;
             program::run(cargo(&["storage-bench", "--pintle"]).arg(&server))
         }),
         Run::Fuzzing => stages.run("fuzzing", "see tests/fuzz/README.md", || {

@@ -18,8 +18,8 @@ const COMPARE: &str = "compare --rounds=1 --scale=0.3";
 const PACED: &str = "compare --members=3 --apiservers=2 --rate=200 --rounds=1 --pods=500 \
     --rows=create-pod-protobuf,patch-status,renew-lease,get-pod,cluster \
     --nodes=1000 --pods-per-node=2 --pod-rate=2 --seconds=90";
-/// The loss of an API server, after which kubelets connect to the other one and list everything again.
-const FAILOVER: &str = "capacity --nodes=500 --pods-per-node=5 --seconds=30";
+/// The loss of an API server, after which its watchers connect to the other one and resume.
+const FAILOVER: &str = "compare --members=3 --apiservers=2 --rounds=1 --rows=failover --watchers=5000";
 /// The requests of kubelets and controllers.
 const CLUSTER: &str = "cluster --nodes=100 --pod-rate=20 --seconds=20";
 /// The servers for [`CLUSTER`], which add replication and client certificates.
