@@ -1,57 +1,55 @@
-//! The HTTP/2 client of all commands. It never repeats a request, so that each attempt is measured.
+//! The client of all commands: one HTTP/2 connection, which moves to the next API server when its own fails, as behind a
+//! load balancer. No request reaches a server twice, so that each attempt is measured. Each wait has a timeout.
 
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::progress::for_each;
 use bytes::Bytes;
-use http::{HeaderMap, Request, StatusCode, Uri};
-use http_body_util::{BodyExt, Full};
+use http::{HeaderMap, Request, StatusCode};
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use hyper::client::conn::http2::{self, SendRequest};
-use hyper_util::rt::TokioExecutor;
+use pintle_https::{Https, Protocol, Settings, Windows};
 use pintle_meta::Value;
-use pintle_soak::Call;
 use pintle_soak::media_type::PROTOBUF;
+use pintle_soak::{Call, SendError};
 use pintle_transport::ApiEndpoint;
 use std::slice;
-use std::sync::Arc;
-use tokio::sync::Mutex;
-use tokio::task::JoinSet;
-use tower_service::Service;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
 
 /// Large enough for a list, and small enough that an unread stream soon blocks.
 const WIDE: Windows = Windows { stream: 1 << 20, connection: 16 << 20 };
 const NARROW: Windows = Windows { stream: 16 << 10, connection: 64 << 10 };
 /// Number of handshakes in flight.
 const CONCURRENT_CONNECTS: usize = 16;
-/// Number of characters that a summary shows of a response.
-const SUMMARY_MAX: usize = 200;
+/// Number of characters that an error shows of a response.
+const SUMMARY_MAX: usize = 500;
+/// client-go's number of retries after a 429, and the shortest wait that a server asks for.
+const THROTTLED_RETRIES: usize = 10;
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// For benchmarks that start their own servers, which may run under valgrind.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Flow-control windows in bytes.
-#[derive(Clone, Copy, Debug)]
-struct Windows {
-    stream: u32,
-    connection: u32,
-}
+static TIMEOUT: OnceLock<Duration> = OnceLock::new();
 
 /// Client on a connection, which may be shared.
 #[derive(Debug)]
 pub(crate) struct Client {
-    endpoint: ApiEndpoint,
+    connection: Arc<Connection>,
     /// Added to each request.
     headers: Arc<HeaderMap>,
-    connection: Connection,
-    /// The newest connection of all clients that share one. It is replaced with the client certificate.
-    newest: Arc<Mutex<Connection>>,
+    /// Index of the server of the last request.
+    last_server: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct Connection {
-    sender: SendRequest<Full<Bytes>>,
-    windows: Windows,
-    tls_generation: u64,
-    /// Task that drives the connection; it ends with the last clone.
-    _task: Arc<JoinSet<()>>,
+    /// Each connects at its first request.
+    servers: Vec<Https>,
+    /// Index of the server that gets the next request.
+    current: AtomicUsize,
 }
 
 /// Response with its whole body.
@@ -61,30 +59,63 @@ pub(crate) struct Response {
     pub(crate) body: Bytes,
 }
 
+/// Longest wait for the head of a response, and again for its body.
+pub(crate) fn request_timeout() -> Duration {
+    *TIMEOUT.get_or_init(|| DEFAULT_TIMEOUT)
+}
+
+/// Reads a body within the [`request_timeout`].
+pub(crate) async fn in_time<T>(read: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    timeout(request_timeout(), read).await.unwrap_or_else(|_| Err(Failure::Timeout(request_timeout())))
+}
+
 impl Client {
-    /// Opens a connection.
-    ///
-    /// # Errors
-    /// If the server can't be reached, or its certificate is not trusted.
+    /// Opens a connection to one server.
     pub(crate) async fn connect(endpoint: &ApiEndpoint) -> Result<Client, Failure> {
-        Client::with_windows(endpoint, WIDE).await
+        Client::connect_to(slice::from_ref(endpoint), 0).await
     }
 
-    /// Opens a connection with small flow-control windows, which soon blocks the server if it is not read.
-    ///
-    /// # Errors
-    /// Same as [`connect`](Client::connect).
-    pub(crate) async fn narrow(endpoint: &ApiEndpoint) -> Result<Client, Failure> {
-        Client::with_windows(endpoint, NARROW).await
+    /// Opens a connection to the server whose turn it is for this `number`.
+    pub(crate) async fn connect_to(endpoints: &[ApiEndpoint], number: usize) -> Result<Client, Failure> {
+        Client::with_windows(endpoints, number, WIDE).await
     }
 
-    async fn with_windows(endpoint: &ApiEndpoint, windows: Windows) -> Result<Client, Failure> {
-        // A plugin may provide the client certificate.
-        endpoint.credentials().await?;
-        let connection = Connection::open(endpoint, windows).await?;
+    /// The same with small flow-control windows, which soon block the server if a response is not read.
+    pub(crate) async fn narrow(endpoints: &[ApiEndpoint], number: usize) -> Result<Client, Failure> {
+        Client::with_windows(endpoints, number, NARROW).await
+    }
 
-        let newest = Arc::new(Mutex::new(connection.clone()));
-        Ok(Client { endpoint: endpoint.clone(), headers: Arc::default(), connection, newest })
+    async fn with_windows(
+        endpoints: &[ApiEndpoint],
+        number: usize,
+        windows: Windows,
+    ) -> Result<Client, Failure> {
+        // With a timeout of a minute, the pings are those of client-go.
+        let settings = Settings {
+            user_agent: "pintle-load",
+            protocol: Protocol::Http2(windows),
+            credentials_timeout: request_timeout(),
+            ping_interval: request_timeout() / 2,
+            ping_timeout: request_timeout() / 4,
+        };
+
+        let mut servers = Vec::new();
+        for endpoint in endpoints {
+            if !endpoint.url().starts_with("https://") {
+                return Err(Failure::Wrong(
+                    "invalid URL of the server: expected https://HOST:PORT".to_owned(),
+                ));
+            }
+            servers.push(Https::new(endpoint.clone(), settings).await?);
+        }
+
+        let last_server = number % servers.len();
+        let connection = Arc::new(Connection { servers, current: AtomicUsize::new(last_server) });
+        let mut client = Client { connection, headers: Arc::default(), last_server };
+
+        // The handshake must not count as the latency of a measured request. Any status shows that it is done.
+        client.request(&Call::get("/version")).await?;
+        Ok(client)
     }
 
     /// Adds headers to each request, such as those of impersonation.
@@ -92,29 +123,20 @@ impl Client {
         Client { headers: headers.into(), ..self }
     }
 
-    /// Replaces a connection that has ended with one to `endpoint`.
-    pub(crate) async fn reconnect_if_closed(&mut self, endpoint: &ApiEndpoint) -> Result<(), Failure> {
-        if self.connection.sender.is_closed() {
-            // The future of a handshake is large, and would otherwise be part of each request.
-            let client = Box::pin(Client::connect(endpoint)).await?;
-            *self = Client { headers: Arc::clone(&self.headers), ..client };
-        }
-        Ok(())
-    }
-
     /// Returns another client on the same connection.
     pub(crate) fn share(&self) -> Client {
-        Client {
-            endpoint: self.endpoint.clone(),
-            headers: Arc::clone(&self.headers),
-            connection: self.connection.clone(),
-            newest: Arc::clone(&self.newest),
-        }
+        let (connection, headers) = (Arc::clone(&self.connection), Arc::clone(&self.headers));
+        Client { connection, headers, last_server: self.last_server }
+    }
+
+    /// Host and port of the server of the last request.
+    pub(crate) fn server(&self) -> &str {
+        self.connection.servers[self.last_server].url().trim_start_matches("https://")
     }
 
     /// Sends a request that must succeed, and returns the body.
     pub(crate) async fn must(&mut self, call: &Call) -> Result<Bytes, Failure> {
-        Ok(self.must_open(call).await?.collect().await?.to_bytes())
+        collect(self.must_open(call).await?).await
     }
 
     /// Sends a request that must succeed, and decodes the body.
@@ -125,13 +147,26 @@ impl Client {
 
     /// Sends a request that must succeed, and reads the body without keeping it: a list may have a gigabyte.
     pub(crate) async fn discard(&mut self, call: &Call) -> Result<(), Failure> {
-        drain(self.must_open(call).await?).await
+        drain(self.must_open(call).await?).await.map(drop)
     }
 
     /// Sends a request that must succeed, and returns the body as a stream.
     pub(crate) async fn must_open(&mut self, call: &Call) -> Result<Incoming, Failure> {
         let (status, body) = self.open(call.to_request()?).await?;
         successful_body(call, status, body).await
+    }
+
+    /// The same, but it waits and tries again after a 429, as client-go does.
+    pub(crate) async fn open_despite_throttling(&mut self, call: &Call) -> Result<Incoming, Failure> {
+        for _ in 0..THROTTLED_RETRIES {
+            match self.must_open(call).await {
+                Err(Failure::Rejected { status: StatusCode::TOO_MANY_REQUESTS, .. }) => {
+                    sleep(RETRY_AFTER).await
+                }
+                result => return result,
+            }
+        }
+        self.must_open(call).await
     }
 
     /// Sends a create that may find its object present.
@@ -141,59 +176,75 @@ impl Client {
 
     /// Sends a request that must succeed, or fail with one of these statuses.
     pub(crate) async fn tolerate(&mut self, statuses: &[StatusCode], call: &Call) -> Result<(), Failure> {
-        let response = self.request(call).await?;
-        if response.status.is_success() || statuses.contains(&response.status) {
-            return Ok(());
+        match self.discard(call).await {
+            Err(Failure::Rejected { status, .. }) if statuses.contains(&status) => Ok(()),
+            result => result,
         }
-        Err(Failure::Server(format!("{} {}: {}", call.method, call.path, response.summary())))
     }
 
     /// Sends a request, and reads the response regardless of its status.
     pub(crate) async fn request(&mut self, call: &Call) -> Result<Response, Failure> {
         let (status, body) = self.open(call.to_request()?).await?;
-        Ok(Response { status, body: body.collect().await?.to_bytes() })
+        Ok(Response { status, body: collect(body).await? })
     }
 
     /// Sends a request, and returns the body as a stream regardless of the status.
-    pub(crate) async fn open(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Incoming), Failure> {
-        let mut request = request.map(Full::new);
+    pub(crate) async fn open(
+        &mut self,
+        mut request: Request<Bytes>,
+    ) -> Result<(StatusCode, Incoming), Failure> {
         for (name, value) in self.headers.iter() {
             request.headers_mut().append(name, value.clone());
         }
 
-        let credentials = self.endpoint.credentials().await?;
-        self.endpoint.prepare(&mut request, &credentials)?;
-        self.use_current_certificate().await?;
-
-        self.connection.sender.ready().await?;
-        let (head, body) = self.connection.sender.send_request(request).await?.into_parts();
-        if head.status == StatusCode::UNAUTHORIZED {
-            self.endpoint.rejected(&credentials).await;
+        // A request that no server has received can go to the next one.
+        for _ in 1..self.connection.servers.len() {
+            match self.send(request.clone()).await {
+                Err(Failure::Unreachable { .. }) => {}
+                result => return result,
+            }
         }
-        Ok((head.status, body))
+        self.send(request).await
     }
 
-    async fn use_current_certificate(&mut self) -> Result<(), Failure> {
-        let current = self.endpoint.tls_generation().await;
-        if self.connection.tls_generation >= current {
-            return Ok(());
-        }
+    async fn send(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Incoming), Failure> {
+        let Connection { servers, current } = &*self.connection;
+        let index = current.load(Ordering::Relaxed);
+        self.last_server = index;
 
-        let mut newest = self.newest.lock().await;
-        if newest.tls_generation < current {
-            *newest = Connection::open(&self.endpoint, newest.windows).await?;
-        }
-        self.connection = newest.clone();
-        Ok(())
+        let failure = match timeout(request_timeout(), servers[index].request(request)).await {
+            Ok(Ok(response)) => return Ok((response.status(), response.into_body())),
+            Ok(Err(SendError::NotSent(why))) => {
+                Failure::Unreachable { server: self.server().to_owned(), why }
+            }
+            Ok(Err(SendError::NoResponse(why))) => {
+                Failure::NoResponse { server: self.server().to_owned(), why }
+            }
+            Err(_late) => Failure::Timeout(request_timeout()),
+        };
+
+        // Another request on this connection may have moved it on already.
+        let next = (index + 1) % servers.len();
+        let _ = current.compare_exchange(index, next, Ordering::Relaxed, Ordering::Relaxed);
+        Err(failure)
     }
 }
 
-/// Reads a body to its end, and keeps nothing of it.
-pub(crate) async fn drain(mut body: Incoming) -> Result<(), Failure> {
-    while let Some(frame) = body.frame().await {
-        frame?;
-    }
-    Ok(())
+/// Reads a whole body.
+pub(crate) async fn collect(body: Incoming) -> Result<Bytes, Failure> {
+    in_time(async { Ok(body.collect().await?.to_bytes()) }).await
+}
+
+/// Reads a body to its end, and keeps nothing of it. Returns its length.
+pub(crate) async fn drain(mut body: Incoming) -> Result<usize, Failure> {
+    in_time(async {
+        let mut bytes = 0;
+        while let Some(frame) = body.frame().await {
+            bytes += frame?.data_ref().map_or(0, Bytes::len);
+        }
+        Ok(bytes)
+    })
+    .await
 }
 
 /// Returns the body of the response to `call`, or an error with its text if the status is no success.
@@ -206,68 +257,36 @@ pub(crate) async fn successful_body(
         return Ok(body);
     }
 
-    let body = body.collect().await?.to_bytes();
-    let text = String::from_utf8_lossy(&body);
-    Err(Failure::Server(format!("{} {}: {status}: {}", call.method, call.path, text.trim_end())))
-}
+    let body = collect(body).await?;
+    let encoding = if body.starts_with(b"k8s\0") { Encoding::Protobuf } else { Encoding::Json };
+    // A proxy may respond with something else than a Status.
+    let text = match encoding.decode(&body) {
+        Ok(status) if !status.text_at(&["message"]).is_empty() => status.text_at(&["message"]).to_owned(),
+        _ => String::from_utf8_lossy(&body).into_owned(),
+    };
 
-impl Response {
-    /// The status, and the first characters of the body.
-    pub(crate) fn summary(&self) -> String {
-        let body = String::from_utf8_lossy(&self.body);
-        let start: String = body.chars().filter(|char| !char.is_control()).take(SUMMARY_MAX).collect();
-        format!("{}: {start}", self.status)
-    }
+    let message = text.chars().filter(|char| !char.is_control()).take(SUMMARY_MAX).collect();
+    Err(Failure::Rejected { method: call.method.clone(), path: call.path.clone(), status, message })
 }
 
 /// Open connections, evenly shared by the clients.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Pool(Vec<Client>);
 
 impl Pool {
-    /// Opens the connections.
-    ///
-    /// # Errors
-    /// If one of them can't be opened.
+    /// Opens the connections to one server.
     pub(crate) async fn open(endpoint: &ApiEndpoint, connections: usize) -> Result<Pool, Failure> {
         Pool::spread(slice::from_ref(endpoint), connections).await
     }
 
     /// Opens the connections to these servers in turn.
     pub(crate) async fn spread(endpoints: &[ApiEndpoint], connections: usize) -> Result<Pool, Failure> {
-        let connect = async |number: usize| Client::connect(&endpoints[number % endpoints.len()]).await;
+        let connect = async |number: usize| Client::connect_to(endpoints, number).await;
         Ok(Pool(for_each(connections.max(1), CONCURRENT_CONNECTS, "connections", connect).await?))
     }
 
     /// Client on the connection for this number.
     pub(crate) fn client(&self, number: usize) -> Client {
         self.0[number % self.0.len()].share()
-    }
-}
-
-impl Connection {
-    async fn open(endpoint: &ApiEndpoint, windows: Windows) -> Result<Connection, Failure> {
-        let url: Uri = endpoint.url().parse().map_err(http::Error::from)?;
-        let server = url.authority().map(ToString::to_string).unwrap_or_default();
-        if url.scheme_str() != Some("https") {
-            return Err(Failure::Server("invalid URL of the server: expected https://HOST:PORT".to_owned()));
-        }
-
-        let tls_generation = endpoint.tls_generation().await;
-        let stream = match endpoint.http2_dialer().call(url).await {
-            Ok(stream) => stream,
-            Err(error) => return Err(Failure::Unreachable { server, why: error.to_string() }),
-        };
-
-        let mut builder = http2::Builder::new(TokioExecutor::new());
-        builder.initial_stream_window_size(windows.stream).initial_connection_window_size(windows.connection);
-        let (sender, connection) = builder.handshake(stream).await?;
-
-        let mut task = JoinSet::new();
-        task.spawn(async move {
-            // Pending requests report the error.
-            let _ended = connection.await;
-        });
-        Ok(Connection { sender, windows, tls_generation, _task: Arc::new(task) })
     }
 }

@@ -1,9 +1,11 @@
 //! Errors of the load generator.
 
+use http::{Method, StatusCode};
 use std::io;
 use std::path::PathBuf;
+use std::time::Duration;
 
-/// Error that ends the load test.
+/// Error of a request, or one that ends the load test.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
     /// A system call failed.
@@ -28,9 +30,18 @@ pub(crate) enum Failure {
         /// The error.
         why: String,
     },
-    /// The connection was closed during a request.
+    /// The connection has failed before a response. The server may have received the request.
+    #[error("no response from {server}: {why}")]
+    NoResponse { server: String, why: String },
+    /// The connection has failed during the body of a response.
     #[error("connection failed: {0}")]
     Call(#[from] hyper::Error),
+    /// No complete response has arrived within this time.
+    #[error("no response within {0:?}")]
+    Timeout(Duration),
+    /// The status of a response is no success.
+    #[error("{method} {path}: {status}: {message}")]
+    Rejected { method: Method, path: String, status: StatusCode, message: String },
     /// An invalid request.
     #[error("{0}")]
     Request(#[from] http::Error),
@@ -40,4 +51,11 @@ pub(crate) enum Failure {
     /// Requests have failed.
     #[error("{0}")]
     Wrong(String),
+}
+
+impl Failure {
+    /// Whether a connection was lost during a request.
+    pub(crate) fn is_lost_connection(&self) -> bool {
+        matches!(self, Failure::NoResponse { .. } | Failure::Call(_))
+    }
 }

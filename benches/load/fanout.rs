@@ -116,7 +116,7 @@ pub(crate) struct Watchers {
     /// The resourceVersion before the first change.
     since: String,
     readers: JoinSet<()>,
-    connections: Pool,
+    connections: Option<Pool>,
     /// Those of stuck and slow watchers.
     _narrow_connections: Vec<Client>,
     _unread: Vec<Incoming>,
@@ -160,7 +160,7 @@ impl Watchers {
         let mut narrow_connections = Vec::new();
         let mut unread = Vec::new();
         for number in 0..args.stuck + args.slow {
-            let mut client = Client::narrow(endpoint).await?;
+            let mut client = Client::narrow(endpoints, number).await?;
             let body = open(&mut client, &everything.path, &since, args.encoding).await?;
             if number < args.stuck {
                 unread.push(body);
@@ -179,7 +179,7 @@ impl Watchers {
             targets,
             since,
             readers,
-            connections: Pool::default(),
+            connections: None,
             _narrow_connections: narrow_connections,
             _unread: unread,
         };
@@ -189,9 +189,9 @@ impl Watchers {
 
     /// Opens the watches of the targets on new connections.
     async fn connect(&mut self, args: &Fanout, endpoints: &[ApiEndpoint]) -> Result<(), Failure> {
-        self.connections = Pool::spread(endpoints, args.connections).await?;
+        let pool = self.connections.insert(Pool::spread(endpoints, args.connections).await?);
 
-        let watches = open_all(&self.connections, &self.targets, &self.since, args.encoding).await?;
+        let watches = open_all(pool, &self.targets, &self.since, args.encoding).await?;
         for (body, objects) in watches {
             let meter = Arc::clone(&self.meter);
             self.readers.spawn(read(body, args.encoding, objects, meter, Arc::clone(&self.tally)));
@@ -204,7 +204,7 @@ impl Watchers {
     pub(crate) async fn resume(&mut self, args: &Fanout, endpoints: &[ApiEndpoint]) -> Result<(), Failure> {
         self.readers.shutdown().await;
         // The old and the new connections together may exceed the limit of open files.
-        self.connections = Pool::default();
+        self.connections = None;
 
         self.writers = Pool::spread(endpoints, WRITE_CONNECTIONS).await?;
         self.write_all(args).await?;

@@ -99,7 +99,7 @@ async fn list(client: &mut Client, args: &Lists, meter: &Meter) -> Result<(), Fa
         let call = Call { gzip: args.gzip, ..encoding.get(format!("{path}&{position}")) };
         let response = client.request(&call).await?;
         if !response.status.is_success() {
-            meter.failed(response.summary());
+            meter.failed(response.status.to_string());
             return Ok(());
         }
 

@@ -114,7 +114,9 @@ impl Meter {
     pub(crate) fn record(&self, sent_at: Instant, bytes: Result<usize, Failure>) -> Result<(), Failure> {
         match bytes {
             Ok(bytes) => self.took(sent_at.elapsed(), bytes),
-            Err(Failure::Server(response)) => self.failed(response),
+            Err(failure @ (Failure::Server(_) | Failure::Rejected { .. })) => {
+                self.failed(failure.to_string())
+            }
             Err(failure) => return Err(failure),
         }
         Ok(())

@@ -184,7 +184,7 @@ impl Worker {
             let sent_at = Instant::now();
             let response = self.client.request(&call).await?;
             if !response.status.is_success() {
-                meter.failed(response.summary());
+                meter.failed(response.status.to_string());
                 continue;
             }
             meter.took(sent_at.elapsed(), response.body.len());

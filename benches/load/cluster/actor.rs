@@ -1,17 +1,15 @@
 //! A client with the identity of a component of Kubernetes.
 
 use super::objectives::{Recorder, Scope};
-use crate::client::{Client, successful_body};
+use crate::client::{Client, collect};
 use crate::failure::Failure;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 /// Name under which attempts are recorded that were rejected and then retried.
@@ -21,9 +19,6 @@ pub(crate) const RETRIED: &str = "rejected, then retried";
 /// See upstream: exponentialbackoff.initialDurationBeforeRetry
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(500);
 const LAST_RETRY_DELAY: Duration = Duration::from_secs(4);
-/// client-go's number of retries, and the shortest wait that a server asks for.
-const THROTTLED_RETRIES: usize = 10;
-const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Role {
@@ -37,55 +32,36 @@ pub(super) enum Role {
     Kubelet(String),
 }
 
-#[derive(Clone)]
 pub(super) struct Actor {
     pub(super) role: Role,
-    headers: Arc<HeaderMap>,
-    client: Arc<Mutex<Client>>,
-    /// The server to which a load balancer would send its next connection.
-    fallback: ApiEndpoint,
+    /// With the headers of the role.
+    client: Client,
     pub(super) recorder: Arc<Recorder>,
 }
 
 impl Actor {
+    /// Connects to the server whose turn it is for this `number`.
     pub(super) async fn connect(
-        endpoint: &ApiEndpoint,
-        fallback: &ApiEndpoint,
+        endpoints: &[ApiEndpoint],
+        number: usize,
         role: Role,
         recorder: &Arc<Recorder>,
     ) -> Result<Actor, Failure> {
-        Ok(Actor {
-            headers: Arc::new(role.headers().map_err(http::Error::from)?),
-            role,
-            client: Arc::new(Mutex::new(Client::connect(endpoint).await?)),
-            fallback: fallback.clone(),
-            recorder: Arc::clone(recorder),
-        })
+        Actor::new(Client::connect_to(endpoints, number).await?, role, recorder)
     }
 
     /// Another actor on the same connection.
     pub(super) fn with_role(&self, role: Role) -> Result<Actor, Failure> {
-        Ok(Actor { headers: Arc::new(role.headers().map_err(http::Error::from)?), role, ..self.clone() })
+        Actor::new(self.client(), role, &self.recorder)
     }
 
-    async fn client(&self) -> Result<Client, Failure> {
-        let mut client = self.client.lock().await;
-        client.reconnect_if_closed(&self.fallback).await?;
-        Ok(client.share().with_headers(Arc::clone(&self.headers)))
+    fn new(client: Client, role: Role, recorder: &Arc<Recorder>) -> Result<Actor, Failure> {
+        let client = client.with_headers(role.headers().map_err(http::Error::from)?);
+        Ok(Actor { role, client, recorder: Arc::clone(recorder) })
     }
 
-    /// Repeats a request after 429, so that the waits are part of its latency.
-    async fn request(&self, call: &Call) -> Result<(StatusCode, Incoming), Failure> {
-        let mut retries = 0;
-        loop {
-            let (status, body) = self.client().await?.open(call.to_request()?).await?;
-            if status != StatusCode::TOO_MANY_REQUESTS || retries == THROTTLED_RETRIES {
-                return Ok((status, body));
-            }
-
-            retries += 1;
-            sleep(RETRY_AFTER).await;
-        }
+    pub(super) fn client(&self) -> Client {
+        self.client.share()
     }
 
     /// Sends a request for a single object that must succeed, and records its latency under `name`.
@@ -104,17 +80,19 @@ impl Actor {
         let mut delay = FIRST_RETRY_DELAY;
         loop {
             let start = Instant::now();
-            let (status, body) = self.request(call).await?;
-            let body = body.collect().await?.to_bytes();
-            if status.is_success() {
-                self.recorder.record(name, Scope::Object, start.elapsed(), body.len());
-                return Ok(body);
-            }
-            if !transient.contains(&status) || delay > LAST_RETRY_DELAY {
-                return Err(Failure::Server(format!("{name}: {status}")));
+            match self.send_unrecorded(call).await {
+                Ok(body) => {
+                    self.recorder.record(name, Scope::Object, start.elapsed(), body.len());
+                    return Ok(body);
+                }
+                Err(Failure::Rejected { status, .. })
+                    if transient.contains(&status) && delay <= LAST_RETRY_DELAY =>
+                {
+                    self.recorder.record(RETRIED, Scope::Object, start.elapsed(), 0);
+                }
+                Err(failure) => return Err(failure),
             }
 
-            self.recorder.record(RETRIED, Scope::Object, start.elapsed(), body.len());
             sleep(delay).await;
             delay *= 2;
         }
@@ -122,13 +100,12 @@ impl Actor {
 
     /// Sends a request that must succeed, and records nothing.
     pub(super) async fn send_unrecorded(&self, call: &Call) -> Result<Bytes, Failure> {
-        Ok(self.open(call).await?.collect().await?.to_bytes())
+        collect(self.open(call).await?).await
     }
 
-    /// Sends a request that must succeed, and returns the body as a stream.
+    /// Sends a request that must succeed, and returns the body as a stream. The waits after a 429 are part of its latency.
     pub(super) async fn open(&self, call: &Call) -> Result<Incoming, Failure> {
-        let (status, body) = self.request(call).await?;
-        successful_body(call, status, body).await
+        self.client().open_despite_throttling(call).await
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) use kubelet::LEASES;
 pub(crate) use large::{LargeCluster, Population};
 pub(crate) use steady::{SteadyCost, SteadyLoad};
 
-use crate::client::{Client, drain};
+use crate::client::drain;
 use crate::control_plane::raise_open_files_limit;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
@@ -145,15 +145,12 @@ impl Cluster {
     ) -> Result<(Arc<Cluster>, JoinSet<()>), Failure> {
         let recorder = Arc::new(Recorder::new());
         let arrivals = Arc::new(Arrivals::default());
-        // A trial kills the first server.
-        let fallback = &endpoints[endpoints.len() - 1];
-        let operator = Actor::connect(fallback, fallback, Role::Operator, &recorder).await?;
-        let since = fanout::revision(&mut Client::connect(fallback).await?, Kind::Pod).await?;
+        let operator = Actor::connect(endpoints, endpoints.len() - 1, Role::Operator, &recorder).await?;
+        let since = fanout::revision(&mut operator.client(), Kind::Pod).await?;
 
         let tasks = Mutex::new(JoinSet::new());
         let connect = async |number: usize, role, targets: Vec<Target>| {
-            let endpoint = &endpoints[number % endpoints.len()];
-            let actor = Arc::new(Actor::connect(endpoint, fallback, role, &recorder).await?);
+            let actor = Arc::new(Actor::connect(endpoints, number, role, &recorder).await?);
             for target in targets {
                 let actor = Arc::clone(&actor);
                 let watch = Watch { actor, target, version: since.clone(), arrivals: Arc::clone(&arrivals) };
@@ -166,7 +163,7 @@ impl Cluster {
         let scheduler = connect(0, Role::Scheduler, informers(&SCHEDULER_WATCHES)).await?;
         let controller = connect(1, Role::ReplicaSetController, Vec::new()).await?;
         connect(1, Role::ControllerManager, informers(&CONTROLLER_WATCHES)).await?;
-        // This informer of all Pods is on the first server, so a trial includes the largest list that a cluster has.
+        // With two servers, each has an informer of all Pods.
         connect(0, Role::ReplicaSetController, informers(&["/api/v1/pods"])).await?;
 
         let start_kubelet = async |node| {

@@ -87,7 +87,7 @@ impl Recorder {
             self.meter.failed(error.to_string());
 
             let follows_kill = self.killed.get().is_some_and(|killed| killed.elapsed() < KILL_NOTICED_WITHIN);
-            let is_expected = follows_kill && matches!(error, Failure::Call(_));
+            let is_expected = follows_kill && error.is_lost_connection();
             if !is_expected {
                 self.first_error.lock().get_or_insert_with(|| error.to_string());
             }

@@ -65,7 +65,7 @@ impl Phases<'_> {
         let sent_at = Instant::now();
         let response = client.request(&create).await?;
         if !response.status.is_success() {
-            self.meter.failed(response.summary());
+            self.meter.failed(response.status.to_string());
             return Ok(None);
         }
 

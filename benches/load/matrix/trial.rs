@@ -178,7 +178,8 @@ async fn count(
         };
         match outcome {
             Ok(Outcome::Served) => responses.served += 1,
-            Ok(Outcome::Rejected) | Err(Failure::Call(_)) => responses.rejected += 1,
+            Ok(Outcome::Rejected) => responses.rejected += 1,
+            Err(failure) if failure.is_lost_connection() => responses.rejected += 1,
             Err(failure) => return Err(failure),
         }
     }
@@ -194,7 +195,7 @@ async fn send(cell: Cell, mut client: Client, call: &Call) -> Result<Outcome, Fa
     match cell.verb {
         Verb::StreamingList => initial_events(body).await,
         Verb::Watch => first_event(body).await,
-        _ => drain(body).await.map(|()| Outcome::Served),
+        _ => drain(body).await.map(|_| Outcome::Served),
     }
 }
 

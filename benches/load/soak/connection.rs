@@ -8,25 +8,25 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
 use http::{Request, Response};
 use http_body_util::BodyExt;
-use parking_lot::Mutex;
 use pintle_soak::{Body, Connect, Connection, SendError};
 use pintle_transport::ApiEndpoint;
 use std::io;
 use std::sync::Arc;
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-/// Connects at the first request, and again after a failure.
+/// Connects at the first request.
 #[derive(Debug)]
 struct MeteredConnection {
     endpoint: ApiEndpoint,
     meter: Arc<Meter>,
-    client: Mutex<Option<Client>>,
+    client: OnceCell<Client>,
 }
 
 pub(super) fn connector(endpoint: ApiEndpoint, meter: Arc<Meter>) -> Connect {
     Box::new(move || {
         let endpoint = endpoint.clone();
-        Arc::new(MeteredConnection { endpoint, meter: Arc::clone(&meter), client: Mutex::default() })
+        Arc::new(MeteredConnection { endpoint, meter: Arc::clone(&meter), client: OnceCell::new() })
     })
 }
 
@@ -34,7 +34,6 @@ impl Connection for MeteredConnection {
     fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>, SendError>> {
         let exchange = async move {
             self.exchange(request).await.map_err(|error| {
-                *self.client.lock() = None;
                 self.meter.failed(error.to_string());
                 SendError::NoResponse(error.to_string())
             })
@@ -45,7 +44,7 @@ impl Connection for MeteredConnection {
 
 impl MeteredConnection {
     async fn exchange(&self, request: Request<Bytes>) -> Result<Response<Body>, Failure> {
-        let mut client = self.client().await?;
+        let mut client = self.client.get_or_try_init(|| Client::connect(&self.endpoint)).await?.share();
         let method = request.method().clone();
         let is_scrape = request.uri().path() == "/metrics";
 
@@ -59,16 +58,5 @@ impl MeteredConnection {
 
         let body = body.into_data_stream().map_err(io::Error::other).boxed();
         Ok(Response::builder().status(status).body(body)?)
-    }
-
-    async fn client(&self) -> Result<Client, Failure> {
-        let open = self.client.lock().as_ref().map(Client::share);
-        if let Some(client) = open {
-            return Ok(client);
-        }
-
-        let client = Client::connect(&self.endpoint).await?;
-        *self.client.lock() = Some(client.share());
-        Ok(client)
     }
 }

@@ -3,7 +3,7 @@
 
 use super::Error;
 use super::args::Args;
-use crate::https::{self, Https};
+use crate::https;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::Request;
@@ -111,7 +111,7 @@ impl Product {
 impl Server {
     async fn connect(endpoint: ApiEndpoint, connect_timeout: Duration) -> Result<Server, Error> {
         let url = endpoint.url().to_owned();
-        let connection = Https::new(endpoint, connect_timeout).await?;
+        let connection = https::client(endpoint, connect_timeout).await?;
         let unusable = |reason| Error::Unusable { url: url.clone(), reason };
         let limit = connect_timeout + RESPONSE_TIMEOUT;
 

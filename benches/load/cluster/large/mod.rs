@@ -52,9 +52,8 @@ impl LargeCluster {
     ) -> Result<LargeCluster, Failure> {
         let nodes = population.nodes();
         let recorder = Arc::new(Recorder::new());
-        let connect = async |number: usize| {
-            Actor::connect(&endpoints[number % 2], &endpoints[1], Role::Operator, &recorder).await
-        };
+        let connect =
+            async |number: usize| Actor::connect(endpoints, number, Role::Operator, &recorder).await;
         let count = nodes.div_ceil(NODES_PER_CONNECTION);
         reserve_files(count)?;
         // A server closes a connection that stays idle, so each is opened by its first kubelet.

@@ -97,7 +97,7 @@ impl Watcher {
         // The future of a request is large, and would otherwise be part of each watcher all the time.
         let mut opened = Box::pin(self.open()).await;
         // A stream fails a moment before its connection counts as closed.
-        if matches!(opened, Err(Failure::Call(_))) {
+        if opened.as_ref().is_err_and(Failure::is_lost_connection) {
             opened = Box::pin(self.open()).await;
         }
         opened.inspect_err(|error| self.fail(&error.to_string())).ok()
