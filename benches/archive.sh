@@ -34,7 +34,7 @@ start_apiserver --archive-url archive --archive-key-file archive.key
 apiserver=$!
 
 # The number of Pods only changes the time of the setup, not the rate of writes.
-pintle-load cluster --nodes "$NODES" --pods-per-node 3 --seconds "$LOAD_SECONDS" &>load.log &
+pintle-load cluster --keep --nodes "$NODES" --pods-per-node 3 --seconds "$LOAD_SECONDS" &>load.log &
 load=$!
 while kill -0 $load 2>/dev/null; do
     echo "$(metric complete_timestamp_seconds) $EPOCHREALTIME $(metric revision)" \
@@ -59,7 +59,7 @@ echo "  peak of the archiver $(megabytes $archiver VmHWM)"
 
 for size in $REVISIONS; do
     missing=$((size - $(revision)))
-    pintle-load lease --count $((missing > 0 ? missing : 1)) --clients 128 --namespaces 1 --encoding protobuf &>load.log
+    pintle-load requests lease --keep --count $((missing > 0 ? missing : 1)) --clients 128 --namespaces 1 --encoding protobuf &>load.log
     current=$(revision)
     retry is_archived "$current"
     pintle ctl compact "$current" >output

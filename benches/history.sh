@@ -29,7 +29,7 @@ apiserver=$!
 
 bytes() { du -sB1 "$1" 2>/dev/null | cut -f1; }
 
-pintle-load cluster --nodes "$NODES" --seconds "$LOAD_SECONDS" &>load.log &
+pintle-load cluster --keep --nodes "$NODES" --seconds "$LOAD_SECONDS" &>load.log &
 load=$!
 while kill -0 $load 2>/dev/null; do
     echo "$EPOCHREALTIME $(bytes m2/history) $(ticks "${members[1]}") $(ticks "${members[2]}")" \

@@ -59,6 +59,11 @@ pub(crate) struct Response {
     pub(crate) body: Bytes,
 }
 
+/// Sets the [`request_timeout`] of this process, before its first request.
+pub(crate) fn set_request_timeout(limit: Duration) {
+    TIMEOUT.set(limit).expect("the timeout is set once, before it is read");
+}
+
 /// Longest wait for the head of a response, and again for its body.
 pub(crate) fn request_timeout() -> Duration {
     *TIMEOUT.get_or_init(|| DEFAULT_TIMEOUT)

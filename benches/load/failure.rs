@@ -2,7 +2,7 @@
 
 use http::{Method, StatusCode};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Error of a request, or one that ends the load test.
@@ -48,12 +48,30 @@ pub(crate) enum Failure {
     /// Unexpected response.
     #[error("{0}")]
     Server(String),
+    /// Ctrl-C or SIGTERM.
+    #[error("interrupted")]
+    Interrupted,
     /// Requests have failed.
     #[error("{0}")]
     Wrong(String),
 }
 
 impl Failure {
+    pub(crate) fn file(path: &Path, why: impl ToString) -> Failure {
+        Failure::File { path: path.to_owned(), why: why.to_string() }
+    }
+
+    /// Whether the same request may succeed a moment later.
+    pub(crate) fn is_transient(&self) -> bool {
+        match self {
+            Failure::Rejected { status, .. } => {
+                status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS
+            }
+            Failure::Unreachable { .. } => true,
+            _ => self.is_lost_connection(),
+        }
+    }
+
     /// Whether a connection was lost during a request.
     pub(crate) fn is_lost_connection(&self) -> bool {
         matches!(self, Failure::NoResponse { .. } | Failure::Call(_))

@@ -1,11 +1,60 @@
-//! Splits a watch stream into events with little CPU time: only the framing and the time stamp of an event are parsed.
+//! Splits a watch stream into events with little CPU time: only their type, resourceVersion and stamp are parsed.
 
 use crate::encoding::Encoding;
-use crate::manifests::STAMP;
+use crate::manifests::{RUN_ID, STAMP};
+use crate::metadata;
 use memchr::memmem::Finder;
 use std::sync::LazyLock;
 
 static STAMPED: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(STAMP));
+/// In the JSON of an event, these fields come before any other of their name. Within a string, the quotes are escaped.
+static TYPE: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(r#""type":""#));
+static VERSION: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(r#""resourceVersion":""#));
+
+/// What a watcher has to know of an event.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Event<'a> {
+    Change {
+        version: &'a str,
+    },
+    Bookmark {
+        version: &'a str,
+    },
+    /// An error with the status 410.
+    Expired,
+    /// Another error, or something that is no event.
+    Error,
+}
+
+impl Event<'_> {
+    pub(crate) fn parse(encoding: Encoding, frame: &[u8]) -> Event<'_> {
+        let string_after = |key: &Finder<'_>| {
+            let rest = &frame[key.find(frame)? + key.needle().len()..];
+            Some(&rest[..memchr::memchr(b'"', rest)?])
+        };
+        let (event_type, version) = match encoding {
+            Encoding::Json => {
+                (string_after(&TYPE), string_after(&VERSION).and_then(|it| str::from_utf8(it).ok()))
+            }
+            Encoding::Protobuf => {
+                (metadata::split_event(frame).map(|it| it.0), metadata::version_of_event(frame))
+            }
+        };
+        let is_expiry = || match encoding {
+            Encoding::Json => {
+                encoding.decode(frame).is_ok_and(|event| event["object"]["code"].as_int() == Some(410))
+            }
+            Encoding::Protobuf => metadata::is_expiry(frame),
+        };
+
+        match (event_type, version) {
+            (Some(b"ADDED" | b"MODIFIED" | b"DELETED"), Some(version)) => Event::Change { version },
+            (Some(b"BOOKMARK"), Some(version)) => Event::Bookmark { version },
+            _ if is_expiry() => Event::Expired,
+            _ => Event::Error,
+        }
+    }
+}
 
 /// Annotation of a written object: its number, the number of the change, and the time of the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,20 +68,33 @@ pub(crate) struct Stamp {
 }
 
 impl Stamp {
-    /// Value of the annotation.
+    /// Value of the annotation. It begins with the ID of the run.
     pub(crate) fn text(self) -> String {
-        format!("{:07}-{:07}-{:020}", self.object, self.change, self.sent)
+        format!("{}-{}-{}-{:016}.", *RUN_ID, self.object, self.change, self.sent)
     }
 
-    /// Finds the first stamp in an event, in JSON or protobuf.
+    /// The stamp of an event, in JSON or protobuf, if this run has written it.
     pub(crate) fn find(bytes: &[u8]) -> Option<Stamp> {
-        let rest = &bytes[STAMPED.find(bytes)? + STAMP.len()..];
+        Stamp::after_key(&bytes[STAMPED.find(bytes)? + STAMP.len()..])
+    }
+
+    /// The stamps of this run in a list.
+    pub(crate) fn find_all(bytes: &[u8]) -> impl Iterator<Item = Stamp> {
+        STAMPED.find_iter(bytes).filter_map(|at| Stamp::after_key(&bytes[at + STAMP.len()..]))
+    }
+
+    fn after_key(rest: &[u8]) -> Option<Stamp> {
         // In JSON, quotes and a colon precede the value; in protobuf, a tag and a length.
-        let begin = rest.iter().take(4).position(u8::is_ascii_digit)?;
-        let text = rest.get(begin..begin + 36)?;
-        let number = |from: usize, to: usize| std::str::from_utf8(&text[from..to]).ok()?.parse::<u64>().ok();
-        let small = |from, to| number(from, to).and_then(|number| u32::try_from(number).ok());
-        Some(Stamp { object: small(0, 7)?, change: small(8, 15)?, sent: number(16, 36)? })
+        let value = rest.strip_prefix(b"\":\"").or_else(|| rest.get(2..))?;
+        let mut rest = value.strip_prefix(RUN_ID.as_bytes())?.strip_prefix(b"-")?;
+
+        let mut number = |end: u8| {
+            let (digits, after) = rest.split_at(rest.iter().position(|byte| *byte == end)?);
+            rest = &after[1..];
+            str::from_utf8(digits).ok()?.parse::<u64>().ok()
+        };
+        let (object, change) = (number(b'-')?.try_into().ok()?, number(b'-')?.try_into().ok()?);
+        Some(Stamp { object, change, sent: number(b'.')? })
     }
 }
 
@@ -115,7 +177,9 @@ mod tests {
                 (line + "\n").into_bytes()
             }
             Encoding::Protobuf => {
-                let content = [STAMP.as_bytes(), &[0x12, 36], stamp.text().as_bytes(), b"\n\n"].concat();
+                let content =
+                    [STAMP.as_bytes(), &[0x12, stamp.text().len() as u8], stamp.text().as_bytes(), b"\n\n"]
+                        .concat();
                 [&u32::try_from(content.len()).unwrap().to_be_bytes()[..], &content].concat()
             }
         }
@@ -133,6 +197,33 @@ mod tests {
                 }
                 assert_eq!(found, STAMPS, "{encoding:?} in pieces of {size}");
             }
+        }
+    }
+
+    #[test]
+    fn stamp_of_another_run_is_ignored() {
+        let own = String::from_utf8(event(Encoding::Json, STAMPS[0])).unwrap();
+        let other = own.replace(&*RUN_ID, "0123456z");
+
+        assert_eq!(Stamp::find(other.as_bytes()), None);
+        assert_eq!(Stamp::find_all((other + &own).as_bytes()).collect::<Vec<_>>(), [STAMPS[0]]);
+    }
+
+    #[test]
+    fn events_in_json_have_a_type_and_a_version() {
+        for (event_type, object, expected) in [
+            (
+                "MODIFIED",
+                r#"{"metadata":{"resourceVersion":"7"},"type":"ERROR"}"#,
+                Event::Change { version: "7" },
+            ),
+            ("BOOKMARK", r#"{"metadata":{"resourceVersion":"8"}}"#, Event::Bookmark { version: "8" }),
+            ("ERROR", r#"{"metadata":{},"code":410}"#, Event::Expired),
+            ("ERROR", r#"{"metadata":{"resourceVersion":"9"},"code":500}"#, Event::Error),
+            ("ADDED", "{}", Event::Error),
+        ] {
+            let line = format!(r#"{{"type":"{event_type}","object":{object}}}"#);
+            assert_eq!(Event::parse(Encoding::Json, line.as_bytes()), expected, "{line}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! The two ways to read a list. Each benchmark describes a plain list, and this makes its streaming twin.
 
-use crate::client::{Client, successful_body};
+use crate::client::{Client, in_time};
 use crate::failure::Failure;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -59,10 +59,9 @@ impl Listing {
 /// Reads a plain `list` as a streaming list, which must succeed. Returns its bytes, and the watch, which is still open.
 pub(crate) async fn start_informer(client: &mut Client, list: Call) -> Result<(usize, Incoming), Failure> {
     let call = Listing::Streaming.call(list);
-    let (status, body) = client.open(call.to_request()?).await?;
-    let mut watch = successful_body(&call, status, body).await?;
+    let mut watch = client.must_open(&call).await?;
 
-    match InitialEvents::read(&mut watch).await? {
+    match in_time(InitialEvents::read(&mut watch)).await? {
         InitialEvents::Complete { bytes } => Ok((bytes, watch)),
         InitialEvents::Aborted { tail } => Err(Failure::Server(format!(
             "{}: the watch has ended among its initial events: {tail}",

@@ -1,18 +1,17 @@
 //! Concurrent clients that list all objects of a kind.
 
-use crate::client::{Client, Pool};
+use crate::client::{Client, Pool, drain};
 use crate::failure::Failure;
 use crate::listing::start_informer;
-use crate::measure::{Measured, Meter, measure};
-use crate::progress::bar;
-use crate::requests::Requests;
+use crate::measure::{Measured, Meter, measure_until_aborted};
+use crate::pace::Pace;
+use crate::requests::{self, Requests, Verb};
+use crate::schedule::Schedule;
 use clap::Args;
-use futures_util::future::try_join_all;
-use indicatif::ProgressBar;
 use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
-use std::sync::atomic::{AtomicU64, Ordering};
-use tokio::time::Instant;
+use std::sync::Arc;
+use tokio::task::JoinSet;
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Lists {
@@ -35,21 +34,30 @@ pub(crate) struct Lists {
     pub(crate) resource_version: String,
 }
 
-/// Lists all objects repeatedly.
-///
-/// # Errors
-/// If the server can't be reached.
-pub(crate) async fn run(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
+/// Creates the objects, and then lists all objects of their kind repeatedly.
+pub(crate) async fn run(args: &Lists, endpoints: &[ApiEndpoint], pids: &[u32]) -> Result<Measured, Failure> {
     let objects = &args.objects;
-    let pool = Pool::open(endpoint, objects.connections).await?;
-    let meter = Meter::new();
-    let bar = bar(args.rounds, "lists");
-    let taken = AtomicU64::new(0);
+    if args.gzip && args.limit > 0 {
+        return Err(Failure::Wrong("--gzip can not be combined with --limit".to_owned()));
+    }
+    if objects.count.is_some() {
+        let created =
+            requests::run(Verb::Create, &Requests { rate: None, ..objects.clone() }, endpoints, &[]).await?;
+        if let Some(failure) = created.failures.keys().next() {
+            return Err(created
+                .aborted
+                .unwrap_or_else(|| Failure::Wrong(format!("cannot create the objects: {failure}"))));
+        }
+    }
 
+    let pool = Pool::spread(endpoints, objects.connections).await?;
+    let (meter, schedule) = (Arc::new(Meter::new()), Arc::new(Schedule::of(args.rounds, objects.rate)));
     let work = async {
-        let start_client = |number| repeat_list(pool.client(number), args, &taken, &meter, &bar);
-        try_join_all((0..objects.clients).map(start_client)).await?;
-        bar.finish_and_clear();
+        let start = |number| {
+            repeat_list(pool.client(number), args.clone(), Arc::clone(&schedule), Arc::clone(&meter))
+        };
+        (0..objects.clients).map(start).collect::<JoinSet<()>>().join_all().await;
+        schedule.wait_for_end().await;
         Ok(())
     };
 
@@ -57,68 +65,43 @@ pub(crate) async fn run(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) -> R
     let gzip = if args.gzip { ", gzip" } else { "" };
     let verb = if args.streaming { "streaming list" } else { "list" };
     let title = format!("{verb} {}, {media_type}{gzip}, {} clients", objects.kind.plural(), objects.clients);
-    measure(title, "lists", pids, &meter, work).await
+    measure_until_aborted(title, "lists", pids, &meter, work).await
 }
 
-/// One client, which lists until all clients together have `taken` all rounds.
-async fn repeat_list(
-    mut client: Client,
-    args: &Lists,
-    taken: &AtomicU64,
-    meter: &Meter,
-    bar: &ProgressBar,
-) -> Result<(), Failure> {
-    while taken.fetch_add(1, Ordering::Relaxed) < args.rounds {
-        if args.streaming {
-            stream(&mut client, args, meter).await?;
-        } else {
-            list(&mut client, args, meter).await?;
-        }
-        bar.inc(1);
+async fn repeat_list(mut client: Client, args: Lists, schedule: Arc<Schedule>, meter: Arc<Meter>) {
+    let mut pace = Pace::default();
+    while let Some((_, start)) = schedule.next(&mut pace, &meter).await {
+        let bytes =
+            if args.streaming { stream(&mut client, &args).await } else { list(&mut client, &args).await };
+        meter.record(start, bytes);
     }
-    Ok(())
 }
 
-/// Reads a streaming list up to the end of its initial events.
-async fn stream(client: &mut Client, args: &Lists, meter: &Meter) -> Result<(), Failure> {
+/// Reads a streaming list up to the end of its initial events, and returns their size.
+async fn stream(client: &mut Client, args: &Lists) -> Result<usize, Failure> {
     let path = format!("/api/v1/{}?resourceVersion={}", args.objects.kind.plural(), args.resource_version);
-    let sent_at = Instant::now();
-    let informer = start_informer(client, args.objects.encoding.get(path)).await;
-    meter.record(sent_at, informer.map(|(bytes, _watch)| bytes))
+    let (bytes, _watch) = start_informer(client, args.objects.encoding.get(path)).await?;
+    Ok(bytes)
 }
 
-/// Gets all pages of a list, and records them as one request.
-async fn list(client: &mut Client, args: &Lists, meter: &Meter) -> Result<(), Failure> {
+/// Gets all pages of a list, and returns their size.
+async fn list(client: &mut Client, args: &Lists) -> Result<usize, Failure> {
     let encoding = args.objects.encoding;
     let path = format!("/api/v1/{}?limit={}", args.objects.kind.plural(), args.limit);
     let mut position = format!("resourceVersion={}", args.resource_version);
     let mut bytes = 0;
-    let sent_at = Instant::now();
 
     loop {
         let call = Call { gzip: args.gzip, ..encoding.get(format!("{path}&{position}")) };
-        let response = client.request(&call).await?;
-        if !response.status.is_success() {
-            meter.failed(response.status.to_string());
-            return Ok(());
-        }
-
-        bytes += response.body.len();
         if args.limit == 0 {
-            break;
-        }
-        if args.gzip {
-            return Err(Failure::Server("--gzip can not be combined with --limit".to_owned()));
+            return drain(client.must_open(&call).await?).await;
         }
 
-        let page = encoding.decode(&response.body)?;
-        let token = page.text_at(&["metadata", "continue"]);
-        if token.is_empty() {
-            break;
+        let page = client.must(&call).await?;
+        bytes += page.len();
+        match encoding.decode(&page)?.text_at(&["metadata", "continue"]) {
+            "" => return Ok(bytes),
+            token => position = format!("continue={token}"),
         }
-        position = format!("continue={token}");
     }
-
-    meter.took(sent_at.elapsed(), bytes);
-    Ok(())
 }

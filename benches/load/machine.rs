@@ -7,13 +7,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Properties of the machine that influence results.
-#[derive(Debug)]
+#[derive(Debug, serde::Serialize)]
 pub(crate) struct Machine {
     pub(crate) processor: String,
     pub(crate) processors: usize,
     pub(crate) kernel: String,
     /// Throughput of SHA-256 with blocks of 16 KB, in MB/s: an indicator for the speed and the current load of one
     /// core.
+    #[serde(rename = "sha256MegabytesPerSecond")]
     pub(crate) sha256: u64,
 }
 

@@ -1,8 +1,9 @@
-//! Load generator for any Kubernetes API server: requests, lists, leases and watches, with the CPU time and memory of
-//! the server. It has a single thread, to leave the other cores to the server; only `large` and `matrix` add more.
+//! Load generator for any Kubernetes API server: watches, requests and whole clusters, with the CPU time and memory of
+//! the servers.
 //!
-//! A command and its flags are in one module. All send their requests through `client`. Those that start their own
-//! servers do so with `control_plane`.
+//! A load and its flags are in one module. All send their requests through `client`, and record them in `measure`. `run`
+//! surrounds a load on the user's servers with its report and its cleanup. The hidden benchmarks start their own servers
+//! with `control_plane`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod args;
@@ -16,216 +17,311 @@ mod encoding;
 mod failure;
 mod fanout;
 mod frames;
+mod interrupt;
 mod listing;
 mod lists;
+mod local;
 mod machine;
 mod manifests;
 mod matrix;
 mod measure;
+mod metadata;
 mod namespaces;
 mod objects;
 mod pace;
-mod plot;
 mod progress;
+mod reflector;
 mod report;
 mod requests;
 mod retry;
+mod run;
+mod schedule;
+mod servers;
 mod soak;
 mod thread;
-mod watchers;
 mod webhook;
 
-use args::{EndpointArgs, endpoint};
 use clap::{Parser, Subcommand};
+use clean::Runs;
 use cluster::ClusterArgs;
 use compare::{CompareArgs, EqualLoadArgs, LargeArgs, TenantsArgs};
 use crds::Crds;
 use failure::Failure;
-use fanout::{Fanout, Idle};
+use fanout::{Idle, WatchArgs};
+use interrupt::Signals;
 use lists::Lists;
-use machine::Machine;
 use matrix::MatrixArgs;
-use measure::Measured;
-use report::{OutputArgs, write_report};
+use report::{OutputArgs, Verdict};
 use requests::{Requests, Verb};
+use run::{Run, RunArgs};
+use servers::EndpointArgs;
 use soak::SoakArgs;
 use std::process::ExitCode;
+use std::time::Duration;
+use tokio::runtime::Builder;
+
+/// As long as kube-apiserver works on a request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Generate load on any Kubernetes API server, and measure it
 #[derive(Debug, Parser)]
 #[command(
     name = "pintle-load",
     version,
-    after_help = "All objects are created in namespaces named load-* with the label app.kubernetes.io/managed-by=pintle-load.
-`pintle-load clean` deletes only namespaces, CRDs, webhooks, policies, Nodes and their Leases with that label.
+    subcommand_precedence_over_arg = true,
+    after_help = "Use it only on servers that exist for tests. It creates namespaces named load-*,
+and labels what it creates with app.kubernetes.io/managed-by=pintle-load.
 
-Examples with the kubeconfig of `pintle dev`:
+Exit status: 0 if the run has passed, 1 after a failure, 3 if it has missed a
+threshold, 4 if it can't tell, 130 after Ctrl-C.
+
+Examples:
   export KUBECONFIG=.pintle/kubeconfig
-  pintle-load create --kind pod --count 5000 --pid $(pgrep -x pintle)
-  pintle-load list --kind pod --count 5000 --rounds 20 --encoding protobuf --pid ..
-  pintle-load lease --clients 64 --seconds 10 --pid ..
-  pintle-load watch --all-watchers 300 --narrow-watchers 9700 --connections 112 --rate 100 --stuck 1 --slow 1 --pid ..
-  pintle-load idle --watchers 10000 --connections 112 --pid ..
-  pintle-load cluster --nodes 500 --pid ..
-  pintle-load soak --plot soak.html --pid ..
-
-CPU time and memory are measured for the processes in --pid: the API server, and its storage if that is another process."
+  pintle-load watch --watchers 5000 --find-rate --max-p99 100ms
+  pintle-load watch --watchers 1000 --rate 50 --allow-errors --plot load.html
+  pintle-load requests patch --rate 500 --max-p99 50ms --json-file run.json
+  pintle-load cluster --nodes 500"
 )]
 struct LoadArgs {
     #[command(subcommand)]
-    work: Work,
-    #[command(flatten)]
-    endpoint: EndpointArgs,
+    command: Command,
     #[command(flatten)]
     report: OutputArgs,
+    #[command(flatten)]
+    endpoint: EndpointArgs,
 }
 
-/// Type of load
 #[derive(Debug, Subcommand)]
-enum Work {
-    /// Create objects with unique names
-    Create(Requests),
-    /// Update objects (PUT), each client its own
-    Update(Requests),
-    /// Change an annotation (merge patch), each client its own object
-    Patch(Requests),
-    /// Get single objects
-    Get(Requests),
-    /// List all objects, with pagination if --limit is set, or as a streaming list
-    List(Lists),
-    /// Renew Leases (PUT), each client its own, as kubelets do
-    Lease(Requests),
-    /// Deliver events to watchers of all objects and of single objects
-    Watch(Fanout),
-    /// Keep watches open without events
-    Idle(Idle),
-    /// Create objects, and keep them
-    Fill(Requests),
-    /// Install CustomResourceDefinitions, create an object of each kind, read OpenAPI, and start an informer for each kind
-    #[command(name = "definitions")]
-    Crds(Crds),
+enum Command {
+    /// Deliver events to many watchers, or find the highest rate that they get in time
+    Watch(Run<WatchArgs>),
+    /// Send requests of one kind: create, update, patch, get, list or lease
+    #[command(subcommand, subcommand_precedence_over_arg = true)]
+    Requests(RequestCommand),
     /// Play the kubelets, the scheduler and the controllers of a cluster
-    Cluster(ClusterArgs),
+    Cluster(Run<ClusterArgs>),
+    /// Install many CRDs, and use them as clients and controllers do
+    Definitions(Run<Crds>),
     /// Keep the live data constant for hours, and fail if memory, disk or anything else grows
     Soak(SoakArgs),
+    /// Delete all namespaces and objects that this program has left
+    Clean,
+
+    /// Keep watches open without events
+    #[command(hide = true)]
+    Idle(Run<Idle>),
+    /// Create objects, and keep them
+    #[command(hide = true)]
+    Fill(Run<Requests>),
+
+    // The benchmarks of Pintle's own development, which benches/README.md describes.
     /// Start several API servers, and compare the costs of the same requests
+    #[command(hide = true)]
     Compare(CompareArgs),
     /// Start control planes in turn, and compare their CPU time, memory and latency for the same cluster
+    #[command(hide = true)]
     EqualLoad(EqualLoadArgs),
     /// Start a control plane, and take a million Pods and a million watches through maintenance and a failure
+    #[command(hide = true)]
     Large(LargeArgs),
     /// Start many API servers on one storage, measure the cost of each, and let one flood the storage
+    #[command(hide = true)]
     Tenants(TenantsArgs),
     /// Start API servers, and check their limits under each kind of expensive request
+    #[command(hide = true)]
     Matrix(MatrixArgs),
-    /// Delete all namespaces and objects that this program has created
-    Clean,
+
+    /// Each kind of request is also a command by itself, which [`command_line`] hides.
+    #[command(flatten)]
+    Request(RequestCommand),
 }
 
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
+#[derive(Debug, Subcommand)]
+enum RequestCommand {
+    /// Create objects with unique names
+    Create(Run<Requests>),
+    /// Update objects (PUT), each client its own
+    Update(Run<Requests>),
+    /// Change an annotation (merge patch), each client its own object
+    Patch(Run<Requests>),
+    /// Get single objects
+    Get(Run<Requests>),
+    /// List all objects of a kind, after creating --count of them
+    List(Run<Lists>),
+    /// Renew Leases (PUT), each client its own, as kubelets do
+    Lease(Run<Requests>),
+}
+
+fn command_line() -> clap::Command {
+    let command = <LoadArgs as clap::CommandFactory>::command();
+    command
+        .mut_subcommands(|it| if RequestCommand::has_subcommand(it.get_name()) { it.hide(true) } else { it })
+}
+
+fn main() -> ExitCode {
     // Shows warnings about the kubeconfig.
     tracing_subscriber::fmt().with_writer(std::io::stderr).with_max_level(tracing::Level::WARN).init();
+    let args: LoadArgs = clap::FromArgMatches::from_arg_matches(&command_line().get_matches())
+        .unwrap_or_else(|error| error.exit());
 
-    match run(&LoadArgs::parse()).await {
-        Ok(status) => status,
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
-    let pids = &args.report.pids;
-    let measured = match &args.work {
-        Work::Create(requests) | Work::Fill(requests) => repeat(Verb::Create, requests, args).await?,
-        Work::Update(requests) => repeat(Verb::Update, requests, args).await?,
-        Work::Patch(requests) => repeat(Verb::Patch, requests, args).await?,
-        Work::Get(requests) => repeat(Verb::Get, requests, args).await?,
-        Work::Lease(requests) => repeat(Verb::Lease, requests, args).await?,
-        Work::List(lists) => lists::run(lists, &endpoint(&args.endpoint).await?, pids).await?,
-        Work::Watch(fanout) => fanout::run(fanout, &[endpoint(&args.endpoint).await?], pids).await?,
-        Work::Idle(idle) => fanout::idle(idle, &endpoint(&args.endpoint).await?, pids).await?,
-        Work::Crds(crds) => crds::run(crds, &endpoint(&args.endpoint).await?, pids).await?,
-        Work::Cluster(cluster) => cluster::run(cluster, &[endpoint(&args.endpoint).await?], pids).await?,
-        Work::Soak(soak) => return soak::run(soak, &args.endpoint, &args.report).await,
-        Work::Compare(compare) => return run_comparison(compare::run(compare, &args.report), args).await,
-        Work::Large(large) => return run_comparison(large.run(&args.report), args).await,
-        Work::EqualLoad(equal) => return run_comparison(equal.run(&args.report), args).await,
-        Work::Tenants(tenants) => return run_comparison(tenants.run(&args.report), args).await,
-        Work::Matrix(matrix) => return run_benchmark(matrix::run(matrix), args).await,
-        Work::Clean => {
-            let namespaces = clean::run(&endpoint(&args.endpoint).await?).await?;
-            println!("deleted the contents of {namespaces} namespaces, which are now terminating");
-            return Ok(ExitCode::SUCCESS);
-        }
+    // The benchmarks that start their own servers leave all other cores to them.
+    let runtime = match args.command.run_args() {
+        Some(run) => Builder::new_multi_thread().worker_threads(run.threads()).enable_all().build(),
+        None => Builder::new_current_thread().enable_all().build(),
     };
+    let outcome = runtime.map_err(Failure::from).and_then(|runtime| runtime.block_on(args.run()));
 
-    write_report(&measured, &Machine::look(), &args.report)?;
-    Ok(ExitCode::SUCCESS)
+    outcome.unwrap_or_else(|error| {
+        eprintln!("error: {error}");
+        ExitCode::from(if matches!(error, Failure::Interrupted) {
+            Verdict::Interrupted
+        } else {
+            Verdict::Failed
+        })
+    })
 }
 
-async fn repeat(verb: Verb, requests: &Requests, args: &LoadArgs) -> Result<Measured, Failure> {
-    requests::run(verb, requests, &endpoint(&args.endpoint).await?, &args.report.pids).await
+impl Command {
+    /// `None` unless it is a measured run against the user's servers.
+    fn run_args(&self) -> Option<&RunArgs> {
+        use RequestCommand::{Create, Get, Lease, List, Patch, Update};
+        match self {
+            Command::Watch(run) => Some(&run.common),
+            Command::Cluster(run) => Some(&run.common),
+            Command::Definitions(run) => Some(&run.common),
+            Command::Idle(run) => Some(&run.common),
+            Command::Fill(run) => Some(&run.common),
+            Command::Requests(request) | Command::Request(request) => match request {
+                Create(run) | Update(run) | Patch(run) | Get(run) | Lease(run) => Some(&run.common),
+                List(run) => Some(&run.common),
+            },
+            _ => None,
+        }
+    }
 }
 
-async fn run_comparison(
-    comparison: impl Future<Output = Result<(), Failure>>,
-    args: &LoadArgs,
-) -> Result<ExitCode, Failure> {
-    compare::reject_flags_of_other_commands(&args.endpoint, &args.report)?;
-    until_interrupted(comparison).await?;
-    Ok(ExitCode::SUCCESS)
-}
+impl LoadArgs {
+    async fn run(&self) -> Result<ExitCode, Failure> {
+        let LoadArgs { command, endpoint: servers, report } = self;
+        let has_users_servers =
+            command.run_args().is_some() || matches!(command, Command::Soak(_) | Command::Clean);
+        if let Some(timeout) = servers.request_timeout.or(has_users_servers.then_some(REQUEST_TIMEOUT)) {
+            client::set_request_timeout(timeout);
+        }
 
-/// Runs a benchmark that starts its own servers, and only prints a table.
-async fn run_benchmark(
-    benchmark: impl Future<Output = Result<(), Failure>>,
-    args: &LoadArgs,
-) -> Result<ExitCode, Failure> {
-    if args.endpoint.is_set() || args.report != OutputArgs::default() {
-        return Err(Failure::Wrong(
-            "this benchmark starts its own servers, and only prints a table\n\
-             help: remove --kubeconfig, --context, --server, --pid, --json-file, --plot and --allow-errors"
-                .to_owned(),
-        ));
+        match command {
+            Command::Watch(Run { load, common }) => {
+                let max_p99 = common.thresholds.max_p99;
+                common.run(servers, report, async |to, pids| fanout::run(load, max_p99, to, pids).await).await
+            }
+            Command::Requests(request) | Command::Request(request) => match request {
+                RequestCommand::Create(run) => self.repeat(Verb::Create, &run.load, &run.common).await,
+                RequestCommand::Update(run) => self.repeat(Verb::Update, &run.load, &run.common).await,
+                RequestCommand::Patch(run) => self.repeat(Verb::Patch, &run.load, &run.common).await,
+                RequestCommand::Get(run) => self.repeat(Verb::Get, &run.load, &run.common).await,
+                RequestCommand::Lease(run) => self.repeat(Verb::Lease, &run.load, &run.common).await,
+                RequestCommand::List(Run { load, common }) => {
+                    common.run(servers, report, async |to, pids| lists::run(load, to, pids).await).await
+                }
+            },
+            Command::Fill(run) => self.repeat(Verb::Create, &run.load, &run.common.keeping()).await,
+            Command::Idle(Run { load, common }) => {
+                common.run(servers, report, async |to, pids| fanout::idle(load, to, pids).await).await
+            }
+            Command::Cluster(Run { load, common }) => {
+                common.run(servers, report, async |to, pids| cluster::run(load, to, pids).await).await
+            }
+            Command::Definitions(Run { load, common }) => {
+                common.run(servers, report, async |to, pids| crds::run(load, to, pids).await).await
+            }
+            Command::Soak(soak) => soak::run(soak, servers, report).await,
+            Command::Clean => {
+                let namespaces = clean::run(&servers.named().await?, Runs::All).await?;
+                println!("deleted the contents of {namespaces} namespaces, which are now terminating");
+                Ok(ExitCode::SUCCESS)
+            }
+            Command::Compare(compare) => self.benchmark(compare::run(compare, report)).await,
+            Command::Large(large) => self.benchmark(large.run(report)).await,
+            Command::EqualLoad(equal) => self.benchmark(equal.run(report)).await,
+            Command::Tenants(tenants) => self.benchmark(tenants.run(report)).await,
+            Command::Matrix(_) if report.json_file.is_some() => {
+                Err(Failure::Wrong("matrix only prints a table\nhelp: remove --json-file".to_owned()))
+            }
+            Command::Matrix(matrix) => self.benchmark(matrix::run(matrix)).await,
+        }
     }
 
-    until_interrupted(benchmark).await?;
-    Ok(ExitCode::SUCCESS)
-}
+    async fn repeat(&self, verb: Verb, load: &Requests, common: &RunArgs) -> Result<ExitCode, Failure> {
+        common
+            .run(&self.endpoint, &self.report, async |to, pids| requests::run(verb, load, to, pids).await)
+            .await
+    }
 
-/// Ctrl-C drops the work, which stops its servers and deletes their data.
-async fn until_interrupted<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    tokio::select! {
-        result = work => result,
-        _ = tokio::signal::ctrl_c() => Err(Failure::Wrong("interrupted".to_owned())),
+    /// Runs a benchmark that starts its own servers. A signal drops it, which stops them and deletes their data.
+    async fn benchmark(&self, work: impl Future<Output = Result<(), Failure>>) -> Result<ExitCode, Failure> {
+        compare::reject_flags_of_other_commands(&self.endpoint, &self.report)?;
+
+        let mut signals = Signals::listen()?;
+        tokio::select! {
+            result = work => result.map(|()| ExitCode::SUCCESS),
+            () = signals.next() => Err(Failure::Interrupted),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
+
+    fn parse(words: &str) -> Result<clap::ArgMatches, String> {
+        command_line().try_get_matches_from(words.split_whitespace()).map_err(|error| error.to_string())
+    }
 
     #[test]
     fn command_line_is_valid_and_rejects_invalid_values() {
-        LoadArgs::command().debug_assert();
-        let parse_error = |words: &str| LoadArgs::try_parse_from(words.split(' ')).unwrap_err().to_string();
+        command_line().debug_assert();
         for words in [
             "load get --clients 0",
             "load watch --rate 0",
             "load watch --seconds inf",
+            "load watch --seconds 1e30",
+            "load watch --max-p99 100",
+            "load watch --threads 0",
             "load idle --watchers 0",
             "load soak --rate 1e-30",
             "load soak --judge keys",
         ] {
-            assert!(parse_error(words).contains("invalid value"), "{words}");
+            assert!(parse(words).unwrap_err().contains("invalid value"), "{words}");
         }
-        assert!(parse_error("load get --server https://a --client-certificate c").contains("--client-key"));
-        assert!(parse_error("load get --token-file t").contains("--server"));
-        assert!(parse_error("load get --server https://a --kubeconfig k").contains("cannot be used with"));
-        LoadArgs::try_parse_from("load get --clients 1 --seconds 0.5 --pid 1,2 --pid 3".split(' ')).unwrap();
+        assert!(
+            parse("load get --server https://a --client-certificate c").unwrap_err().contains("--client-key")
+        );
+        assert!(parse("load get --token-file t").unwrap_err().contains("--server"));
+        let both = "load get --server https://a --token-file t --kubeconfig k";
+        assert!(parse(both).unwrap_err().contains("cannot be used with"));
+        parse("load get --clients 1 --seconds 0.5 --pid 1,2 --pid 3").unwrap();
+    }
+
+    #[test]
+    fn pid_takes_the_output_of_pgrep_at_any_place() {
+        for words in ["load --pid 1 2 watch", "load watch --pid 1 2 --rate 1", "load requests --pid 1 2 get"]
+        {
+            let pids: Vec<u32> = parse(words).unwrap().get_many("pids").unwrap().copied().collect();
+            assert_eq!(pids, [1, 2], "{words}");
+        }
+    }
+
+    #[test]
+    fn help_has_few_commands_and_its_examples_are_valid() {
+        let command = command_line();
+        let shown: Vec<_> = command.get_subcommands().filter(|it| !it.is_hide_set()).collect();
+        let names: Vec<_> = shown.iter().map(|it| it.get_name()).collect();
+        assert_eq!(names, ["watch", "requests", "cluster", "definitions", "soak", "clean"]);
+
+        for help in shown.into_iter().chain([&command]).filter_map(|it| it.get_after_help()) {
+            for example in help.to_string().lines().filter(|line| line.starts_with("  pintle-load ")) {
+                parse(&example.replace("$(pgrep -x pintle)", "1 2")).unwrap();
+            }
+        }
     }
 }

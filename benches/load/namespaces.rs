@@ -3,30 +3,21 @@
 use crate::client::Client;
 use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
-use crate::manifests::{manifest, named};
-use crate::objects::{self, NAMESPACE, is_managed};
-use pintle_meta::{Object, Value};
+use crate::manifests::{RUN_ID, manifest, named};
+use crate::objects::{self, NAMESPACE};
+use crate::progress::for_each;
 use pintle_soak::Call;
 
-/// Creates missing namespaces, and returns their names. Skips the names of namespaces that this program has not
-/// created, and of terminating ones, which exist until a controller has deleted their contents.
-///
-/// # Errors
-/// If the server rejects a request.
-pub(crate) async fn make_namespaces(client: &mut Client, count: usize) -> Result<Vec<String>, Failure> {
-    let unusable: Vec<String> = list_namespaces(client)
-        .await?
-        .iter()
-        .filter(|namespace| !is_managed(namespace) || namespace.deletion_timestamp().is_some())
-        .map(|namespace| namespace.name().to_owned())
-        .collect();
+const CONCURRENT_CREATES: usize = 8;
 
-    let names = (0..).map(|number| format!("{NAMESPACE}{number}")).filter(|name| !unusable.contains(name));
-    let names: Vec<String> = names.take(count.max(1)).collect();
-    for name in &names {
-        create_namespace(client, name).await?;
-    }
-    Ok(names)
+/// Creates namespaces that no other run uses, and returns their names.
+pub(crate) async fn make_namespaces(client: &mut Client, count: usize) -> Result<Vec<String>, Failure> {
+    let create = async |number: usize| {
+        let name = format!("{NAMESPACE}{}-{number}", *RUN_ID);
+        create_namespace(&mut client.share(), &name).await?;
+        Ok(name)
+    };
+    for_each(count.max(1), CONCURRENT_CREATES, "namespaces", create).await
 }
 
 /// With the service account that Pods need, as the server may have no controller that creates it.
@@ -66,11 +57,4 @@ pub(crate) async fn request_token(
 
     let response = client.fetch(&Json.create(path, &request)?).await?;
     Ok(response.text_at(&["status", "token"]).to_owned())
-}
-
-/// Namespaces with a name that this program could have chosen.
-pub(crate) async fn list_namespaces(client: &mut Client) -> Result<Vec<Value>, Failure> {
-    let list = client.fetch(&Json.get("/api/v1/namespaces")).await?;
-    let items = list.items_at(&["items"]).iter();
-    Ok(items.filter(|item| item.name().starts_with(NAMESPACE)).cloned().collect())
 }

@@ -1,6 +1,6 @@
 //! Objects that are written: ConfigMaps, Pods and Leases with a time stamp.
 
-use crate::manifests::{MANAGED_BY, PROGRAM, STAMP, manifest, set};
+use crate::manifests::{MANAGED_BY, PROGRAM, RUN_ID, RUN_LABEL, STAMP, manifest, set};
 use clap::ValueEnum;
 use pintle_meta::{ObjectMut, Value};
 use std::sync::LazyLock;
@@ -79,7 +79,7 @@ impl TestObject {
         let metadata = Value::from([
             ("name", self.name.as_str().into()),
             ("namespace", self.namespace.as_str().into()),
-            ("labels", labels()),
+            ("labels", Value::from([(MANAGED_BY, PROGRAM.into())])),
             ("annotations", Value::from([(STAMP, stamp.into())])),
         ]);
         let padding = "x".repeat(self.size);
@@ -115,14 +115,9 @@ impl TestObject {
     }
 }
 
-/// Labels that mark an object as created by this program.
+/// Labels that mark an object as created by this run of this program.
 pub(crate) fn labels() -> Value {
-    Value::from([(MANAGED_BY, PROGRAM.into())])
-}
-
-/// Whether the object has the [`labels`] of this program.
-pub(crate) fn is_managed(object: &Value) -> bool {
-    object.text_at(&["metadata", "labels", MANAGED_BY]) == PROGRAM
+    Value::from([(MANAGED_BY, PROGRAM.into()), (RUN_LABEL, RUN_ID.as_str().into())])
 }
 
 /// Namespace object.

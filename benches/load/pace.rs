@@ -1,10 +1,13 @@
 //! Latency on a fixed schedule, without coordinated omission.
 //!
 //! A client waits for each response, so a stall of the server delays its next requests. That delay is part of their
-//! latency. The delay of the client's own timer, which has steps of a millisecond, is not.
+//! latency. So is a stall of this program. Only the steps of its timer are not.
 
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
+
+/// The most that a timer with steps of a millisecond is late on a machine that has time for it.
+const TIMER_DELAY_MAX: Duration = Duration::from_millis(2);
 
 /// Timer of a client that sends one request after the other.
 #[derive(Debug, Default)]
@@ -20,7 +23,7 @@ impl Pace {
         let exact = due.max(Instant::now() - self.timer_delay);
         sleep_until(due).await;
 
-        self.timer_delay = exact.elapsed();
+        self.timer_delay = exact.elapsed().min(TIMER_DELAY_MAX);
         due + self.timer_delay
     }
 }
@@ -43,5 +46,14 @@ mod tests {
             assert_eq!(start.elapsed(), Duration::from_millis(latency));
             due += Duration::from_millis(10);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn latency_includes_a_stall_of_the_client() {
+        let mut pace = Pace::default();
+        let due = Instant::now() + Duration::from_millis(10);
+        let (start, ()) = tokio::join!(biased; pace.wait(due), advance(Duration::from_secs(2)));
+
+        assert!(start.elapsed() > Duration::from_millis(1980), "{:?}", start.elapsed());
     }
 }

@@ -2,14 +2,17 @@
 
 use crate::failure::Failure;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Progress bar with this length and message.
 pub(crate) fn bar(length: u64, message: &'static str) -> ProgressBar {
     let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos} of {human_len}, {eta} left");
-    ProgressBar::new(length).with_message(message).with_style(style.expect("the template is valid"))
+    ProgressBar::new(length)
+        .with_finish(ProgressFinish::AndClear)
+        .with_message(message)
+        .with_style(style.expect("the template is valid"))
 }
 
 /// Runs a step for each number below `count`, several at once, with a progress bar. Returns the results in order.

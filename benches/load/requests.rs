@@ -1,25 +1,32 @@
-//! Concurrent clients that each send one request after the other.
+//! `pintle-load requests`: concurrent clients that each send one request after the other, at once or on a schedule.
 
-use crate::args::{at_least_one, positive};
+use crate::args::{at_least_one, rate, seconds};
 use crate::client::{Client, Pool};
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::manifests::STAMP;
-use crate::measure::{Measured, Meter, measure};
+use crate::measure::{Measured, Meter, Percentiles, measure_until_aborted};
 use crate::namespaces::make_namespaces;
 use crate::objects::{self, Kind, TestObject};
-use crate::progress::bar;
+use crate::pace::Pace;
+use crate::report::Details;
+use crate::schedule::Schedule;
 use clap::Args;
 use futures_util::future::try_join_all;
-use indicatif::ProgressBar;
 use pintle_meta::Object;
 use pintle_soak::Call;
 use pintle_soak::media_type::MERGE_PATCH;
 use pintle_transport::ApiEndpoint;
-use std::sync::atomic::{AtomicU64, Ordering};
+use serde::Serialize;
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+/// Without a server, a client that sends at once would keep a core busy with its failures.
+const UNREACHABLE_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Requests {
@@ -29,17 +36,21 @@ pub(crate) struct Requests {
     /// Padding of each object, in bytes
     #[arg(long, default_value_t = 700)]
     pub(crate) size: usize,
+    /// Number of requests per second, whose latency counts from the time at which each is due. Default: as many as the
+    /// server takes
+    #[arg(long, value_parser = rate)]
+    pub(crate) rate: Option<f64>,
     /// Number of concurrent clients
     #[arg(long, default_value_t = 64, value_parser = at_least_one())]
     pub(crate) clients: usize,
     /// Number of connections that the clients share
     #[arg(long, default_value_t = 4, value_parser = at_least_one())]
     pub(crate) connections: usize,
-    /// Number of requests, instead of --seconds
+    /// Number of requests, instead of --seconds. For list, the number of objects that it creates first
     #[arg(long)]
     pub(crate) count: Option<u64>,
     /// Duration of the test
-    #[arg(long, default_value_t = 10.0, value_parser = positive)]
+    #[arg(long, default_value_t = 10.0, value_parser = seconds)]
     pub(crate) seconds: f64,
     /// Number of namespaces
     #[arg(long, default_value_t = 10, value_parser = at_least_one())]
@@ -70,21 +81,29 @@ impl Verb {
             Verb::Get => "get",
             Verb::Lease => "renew",
         };
-        format!("{verb} {kind}, {encoding}, {} clients on {} connections", args.clients, args.connections)
+        let rate = args.rate.map(|rate| format!(", {rate} per second")).unwrap_or_default();
+        format!(
+            "{verb} {kind}, {encoding}, {} clients on {} connections{rate}",
+            args.clients, args.connections
+        )
     }
 }
 
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RequestDetails {
+    /// From the time at which a request was sent, and so without the requests that a stall has held back.
+    response_milliseconds: Percentiles,
+}
+
 /// Runs and measures one operation.
-///
-/// # Errors
-/// If the server can't be reached, or rejects the initial objects.
 pub(crate) async fn run(
     verb: Verb,
     args: &Requests,
-    endpoint: &ApiEndpoint,
+    endpoints: &[ApiEndpoint],
     pids: &[u32],
 ) -> Result<Measured, Failure> {
-    let pool = Pool::open(endpoint, args.connections).await?;
+    let pool = Pool::spread(endpoints, args.connections).await?;
     let namespaces = make_namespaces(&mut pool.client(0), args.namespaces).await?;
 
     let new_worker = |number: usize| Worker {
@@ -94,62 +113,44 @@ pub(crate) async fn run(
         object: TestObject {
             kind: args.kind,
             namespace: namespaces[number % namespaces.len()].clone(),
-            name: format!("{:x}-{number}", std::process::id()),
+            name: format!("client-{number}"),
             node: String::new(),
             size: args.size,
             stored: None,
         },
         turn: 0,
-        resource_version: String::new(),
+        resource_version: None,
     };
     let mut workers: Vec<Worker> = (0..args.clients).map(new_worker).collect();
     if verb != Verb::Create {
         try_join_all(workers.iter_mut().map(Worker::prepare)).await?;
     }
 
-    let meter = Meter::new();
-    let limit = Limit::new(args);
+    let meter = Arc::new(Meter::new());
+    let schedule = Arc::new(match args.count {
+        Some(count) => Schedule::of(count, args.rate),
+        None => Schedule::lasting(args.seconds, args.rate),
+    });
     let work = async {
-        try_join_all(workers.iter_mut().map(|worker| worker.work(&meter, &limit))).await?;
-        limit.bar.finish_and_clear();
+        let start = |worker: Worker| worker.work(Arc::clone(&meter), Arc::clone(&schedule));
+        let mut tasks: JoinSet<_> = workers.into_iter().map(start).collect();
+        while let Some(finished) = tasks.join_next().await {
+            finished.map_err(io::Error::other)??;
+        }
+        schedule.wait_for_end().await;
         Ok(())
     };
-    measure(verb.title(args), "requests", pids, &meter, work).await
-}
+    let mut measured = measure_until_aborted(verb.title(args), "requests", pids, &meter, work).await?;
+    schedule.bar.finish_and_clear();
 
-/// End of the test: after a number of requests if that is set, and otherwise after a duration.
-struct Limit {
-    taken: AtomicU64,
-    count: Option<u64>,
-    duration: Duration,
-    started: Instant,
-    bar: ProgressBar,
-}
-
-impl Limit {
-    fn new(args: &Requests) -> Limit {
-        let duration = Duration::from_secs_f64(args.seconds.clamp(0.1, 86400.0));
-        let bar = match args.count {
-            Some(count) => bar(count, "requests"),
-            None => bar(duration.as_millis() as u64, "milliseconds"),
-        };
-        Limit { taken: AtomicU64::new(0), count: args.count, duration, started: Instant::now(), bar }
+    if args.rate.is_none() {
+        let response_milliseconds = measured.latencies.percentiles();
+        measured.latencies = measured.latencies.without_coordinated_omission();
+        measured.facts.push(("responses alone, ms", response_milliseconds.to_string()));
+        measured.details = Some(Details::Requests(RequestDetails { response_milliseconds }));
+        measured.limit = Some(measured.find_limit());
     }
-
-    /// Number of the next request; `None` at the end.
-    fn next(&self) -> Option<u64> {
-        let number = self.taken.fetch_add(1, Ordering::Relaxed);
-        let (position, end) = match self.count {
-            Some(count) => (number, count),
-            None => (self.started.elapsed().as_millis() as u64, self.duration.as_millis() as u64),
-        };
-        if position >= end {
-            return None;
-        }
-
-        self.bar.set_position(position);
-        Some(number)
-    }
+    Ok(measured)
 }
 
 struct Worker {
@@ -158,8 +159,8 @@ struct Worker {
     encoding: Encoding,
     object: TestObject,
     turn: u32,
-    /// resourceVersion of the Lease, which updates require.
-    resource_version: String,
+    /// resourceVersion of the Lease, which updates require. After a failure it is unknown.
+    resource_version: Option<String>,
 }
 
 impl Worker {
@@ -172,28 +173,44 @@ impl Worker {
         let TestObject { namespace, name, .. } = &self.object;
         let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
         let create = self.encoding.create(leases, &objects::lease(namespace, name, 0, ""))?;
-        self.resource_version = self.client.fetch(&create).await?.resource_version().to_owned();
+        self.resource_version = Some(self.client.fetch(&create).await?.resource_version().to_owned());
         Ok(())
     }
 
-    async fn work(&mut self, meter: &Meter, limit: &Limit) -> Result<(), Failure> {
-        while let Some(number) = limit.next() {
+    async fn work(mut self, meter: Arc<Meter>, schedule: Arc<Schedule>) -> Result<(), Failure> {
+        let mut pace = Pace::default();
+        while let Some((number, start)) = schedule.next(&mut pace, &meter).await {
             self.turn += 1;
-            let call = self.next_call(meter, number)?;
+            let bytes = match self.verb {
+                Verb::Lease => self.renew(&meter).await,
+                _ => {
+                    let call = self.next_call(&meter, number)?;
+                    self.client.must(&call).await.map(|body| body.len())
+                }
+            };
 
-            let sent_at = Instant::now();
-            let response = self.client.request(&call).await?;
-            if !response.status.is_success() {
-                meter.failed(response.status.to_string());
-                continue;
-            }
-            meter.took(sent_at.elapsed(), response.body.len());
-
-            if self.verb == Verb::Lease {
-                self.resource_version = self.encoding.decode(&response.body)?.resource_version().to_owned();
+            let is_unreachable = matches!(bytes, Err(Failure::Unreachable { .. }));
+            meter.record(start, bytes);
+            if is_unreachable && schedule.rate.is_none() {
+                sleep(UNREACHABLE_PAUSE).await;
             }
         }
         Ok(())
+    }
+
+    /// A failed update may have been stored, so the next renewal gets the Lease first, as a kubelet does.
+    async fn renew(&mut self, meter: &Meter) -> Result<usize, Failure> {
+        let TestObject { namespace, name, .. } = &self.object;
+        let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
+        let version = match self.resource_version.take() {
+            Some(version) => version,
+            None => self.client.fetch(&self.encoding.get(&path)).await?.resource_version().to_owned(),
+        };
+
+        let lease = objects::lease(namespace, name, meter.now() / 1000, &version);
+        let body = self.client.must(&self.encoding.update(path, &lease)?).await?;
+        self.resource_version = Some(self.encoding.decode(&body)?.resource_version().to_owned());
+        Ok(body.len())
     }
 
     fn next_call(&self, meter: &Meter, number: u64) -> Result<Call, Failure> {
@@ -212,12 +229,7 @@ impl Worker {
                 Ok(Call::patch(object.path(), MERGE_PATCH, patch).accept(encoding.media_type()))
             }
             Verb::Get => Ok(encoding.get(object.path())),
-            Verb::Lease => {
-                let TestObject { namespace, name, .. } = object;
-                let lease = objects::lease(namespace, name, meter.now() / 1000, &self.resource_version);
-                let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
-                encoding.update(path, &lease)
-            }
+            Verb::Lease => unreachable!("a renewal may need two requests"),
         }
     }
 }

@@ -46,6 +46,73 @@ pub fn memory(pid: u32) -> io::Result<Memory> {
     Ok(Memory { resident: bytes("VmRSS:"), peak: bytes("VmHWM:"), anonymous: bytes("RssAnon:") })
 }
 
+/// The IDs of all processes; none on a system without `/proc`.
+pub fn pids() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// The program and the arguments of a process. They are empty once it has ended, until its parent waits for it.
+///
+/// # Errors
+/// If there is no such process.
+pub fn command_line(pid: u32) -> io::Result<Vec<String>> {
+    let words = fs::read(format!("/proc/{pid}/cmdline"))?;
+    Ok(String::from_utf8_lossy(&words).split_terminator('\0').map(str::to_owned).collect())
+}
+
+/// The value of a flag in a command line, as `--flag=value` or as `--flag value`.
+pub fn flag<'a>(command: &'a [String], name: &str) -> Option<&'a str> {
+    command.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix(name)? {
+        "" => command.get(index + 1).map(String::as_str),
+        rest => rest.strip_prefix('='),
+    })
+}
+
+/// Whether a signal such as SIGSTOP has stopped a process.
+///
+/// # Errors
+/// If the process has ended.
+pub fn is_paused(pid: u32) -> io::Result<bool> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    Ok(stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('T')))
+}
+
+/// The number of cores on which a process may run.
+///
+/// # Errors
+/// If the process has ended.
+pub fn allowed_cores(pid: u32) -> io::Result<u32> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed:"));
+    let mask = mask.ok_or_else(|| io::Error::other(format!("can't parse /proc/{pid}/status")))?;
+    Ok(mask.chars().filter_map(|digit| digit.to_digit(16)).map(u32::count_ones).sum())
+}
+
+/// How all cores of the machine have spent their time, in clock ticks.
+#[derive(Clone, Copy, Debug)]
+pub struct MachineTimes {
+    /// The number of cores.
+    pub cores: usize,
+    /// Neither idle nor waiting for a disk.
+    pub busy: u64,
+    /// All time.
+    pub total: u64,
+}
+
+/// `None` on a system without `/proc`.
+pub fn machine_times() -> Option<MachineTimes> {
+    let stat = fs::read_to_string("/proc/stat").ok()?;
+    let mut lines = stat.lines().filter(|line| line.starts_with("cpu"));
+
+    // The first line has the sums. The times of guests come after these eight, and are part of them.
+    let fields = lines.next()?.split_whitespace().skip(1).take(8);
+    let ticks: Vec<u64> = fields.map(|field| field.parse().ok()).collect::<Option<_>>()?;
+    let [_user, _nice, _system, idle, iowait, ..] = ticks[..] else { return None };
+    let total: u64 = ticks.iter().sum();
+    Some(MachineTimes { cores: lines.count(), busy: total - idle - iowait, total })
+}
+
 /// How often each thread of a process has gone to sleep, by its directory in /proc.
 ///
 /// # Errors

@@ -13,7 +13,7 @@ and no kube-controller-manager, which would evict the Pods.
 Storage is first compacted after 10 minutes, and Events expire after an hour. A shorter test shows neither.
 
 Example with the size of Kubernetes' largest supported cluster:
-  pintle-load cluster --nodes 5000 --pod-rate 100 --pid $(pgrep -x pintle)"
+  pintle-load cluster --nodes 5000 --pod-rate 100"
 )]
 pub(crate) struct ClusterArgs {
     /// Number of nodes, each with a connection and five watches

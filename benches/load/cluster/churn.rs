@@ -3,13 +3,13 @@
 
 use super::Cluster;
 use super::actor::{Actor, Role};
-use super::metadata;
 use super::objectives::Scope;
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, Reference, STAMP, manifest, set};
+use crate::metadata;
 use bytes::Bytes;
 use http::StatusCode;
 use pintle_soak::Call;
@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout};
 
 /// Time after which an event counts as lost.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(60);
-/// A [`Stamp`] has seven digits for the number of its object.
+/// The numbers of Pods in a [`Stamp`] start again after this one.
 const STAMPED_OBJECTS: usize = 10_000_000;
 
 /// A Pod, and the actors that deal with it.

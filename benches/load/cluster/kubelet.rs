@@ -2,11 +2,11 @@
 
 use super::actor::Actor;
 use super::layout::Layout;
-use super::metadata;
 use super::watch::Target;
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::manifests::{self, POD_CONFIG_MAP, status};
+use crate::metadata;
 use crate::objects;
 use pintle_meta::{ObjectMut, Value};
 use pintle_soak::Call;

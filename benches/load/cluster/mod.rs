@@ -9,7 +9,6 @@ mod churn;
 mod kubelet;
 mod large;
 mod layout;
-mod metadata;
 mod objectives;
 mod rollout;
 mod setup;
@@ -20,6 +19,7 @@ pub(crate) use actor::RETRIED;
 pub(crate) use args::ClusterArgs;
 pub(crate) use kubelet::LEASES;
 pub(crate) use large::{LargeCluster, Population};
+pub(crate) use objectives::KindOfRequest;
 pub(crate) use steady::{SteadyCost, SteadyLoad};
 
 use crate::client::drain;
@@ -27,15 +27,14 @@ use crate::control_plane::raise_open_files_limit;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::fanout;
-use crate::measure::{Measured, measure, used};
+use crate::measure::{Measured, measure_until_aborted};
 use crate::objects::Kind;
 use crate::progress::{bar, for_each};
 use actor::{Actor, Role};
 use kubelet::Kubelet;
 use layout::Layout;
-use objectives::{OWN_DELAY, Recorder, Scope};
+use objectives::{Recorder, Scope};
 use parking_lot::Mutex;
-use pintle_benches::usage;
 use pintle_transport::ApiEndpoint;
 use rustix::process::{Resource, getrlimit};
 use std::io;
@@ -43,7 +42,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep_until, timeout};
-use watch::{Arrivals, Target, Watch};
+use watch::{Arrivals, Target};
 
 /// Number of kubelets that start at once.
 const CONCURRENT_STARTS: usize = 16;
@@ -51,7 +50,7 @@ const CONCURRENT_STARTS: usize = 16;
 const LIST_INTERVAL: Duration = Duration::from_secs(10);
 /// Time after the end of the load for which the report waits for a server that does not respond.
 const LAST_RESPONSE_WITHIN: Duration = Duration::from_secs(120);
-/// File descriptors that this program needs beside those of the kubelets.
+/// File descriptors that this program needs beside those of its many connections.
 const OTHER_FILES: usize = 64;
 
 const SCHEDULER_WATCHES: [&str; 3] = [
@@ -65,7 +64,7 @@ const CONTROLLER_WATCHES: [&str; 4] =
 /// All actors, and what they share.
 struct Cluster {
     layout: Layout,
-    operator: Actor,
+    operator: Arc<Actor>,
     scheduler: Arc<Actor>,
     controller: Arc<Actor>,
     kubelets: Vec<Kubelet>,
@@ -79,9 +78,8 @@ pub(crate) async fn run(
     endpoints: &[ApiEndpoint],
     pids: &[u32],
 ) -> Result<Measured, Failure> {
-    // The setup may take minutes, so these fail before it.
+    // The setup may take minutes, so this fails before it.
     reserve_files(args.nodes)?;
-    used(pids)?;
 
     let layout = setup::create_objects(args, &endpoints[0]).await?;
     let (cluster, watches) = Cluster::start(layout, endpoints).await?;
@@ -95,8 +93,6 @@ pub(crate) async fn run(
         watches.len()
     );
 
-    let own_pid = std::process::id();
-    let own_cpu_before = usage::cpu(own_pid)?;
     let work = async {
         let limit = Duration::from_secs(args.seconds.into()) + LAST_RESPONSE_WITHIN;
         timeout(limit, cluster.work(rate, args.seconds)).await.unwrap_or_else(|_| {
@@ -107,30 +103,18 @@ pub(crate) async fn run(
             Ok(())
         })
     };
-    let mut measured = measure(title, "requests", pids, &cluster.recorder.meter, work).await?;
-    let own_cpu = usage::cpu(own_pid)? - own_cpu_before;
-
-    let seconds = measured.seconds;
-    let share = |cpu: Duration| format!("{:.0} % of one core", cpu.as_secs_f64() / seconds * 100.0);
-    if let Some(cpu) = measured.cpu {
-        measured.facts.push(("server", share(cpu)));
-    }
-    let own_megabytes = usage::memory(own_pid)?.peak / 1_000_000;
-    measured
-        .facts
-        .push(("this program", format!("{} (it has one thread), {own_megabytes} MB", share(own_cpu))));
-
+    let mut measured = measure_until_aborted(title, "requests", pids, &cluster.recorder.meter, work).await?;
     cluster.recorder.report(&mut measured);
     Ok(measured)
 }
 
-pub(crate) fn reserve_files(nodes: usize) -> Result<(), Failure> {
+pub(crate) fn reserve_files(connections: usize) -> Result<(), Failure> {
     raise_open_files_limit()?;
 
-    let needed = nodes.saturating_add(OTHER_FILES) as u64;
+    let needed = connections.saturating_add(OTHER_FILES) as u64;
     match getrlimit(Resource::Nofile).current {
         Some(limit) if limit < needed => Err(Failure::Wrong(format!(
-            "{nodes} nodes need {needed} open files, but the limit is {limit}\n\
+            "{connections} connections need {needed} open files, but the limit is {limit}\n\
              help: raise it with `ulimit -H -n`, for the server too"
         ))),
         _ => Ok(()),
@@ -145,16 +129,16 @@ impl Cluster {
     ) -> Result<(Arc<Cluster>, JoinSet<()>), Failure> {
         let recorder = Arc::new(Recorder::new());
         let arrivals = Arc::new(Arrivals::default());
-        let operator = Actor::connect(endpoints, endpoints.len() - 1, Role::Operator, &recorder).await?;
+        let operator =
+            Arc::new(Actor::connect(endpoints, endpoints.len() - 1, Role::Operator, &recorder).await?);
         let since = fanout::revision(&mut operator.client(), Kind::Pod).await?;
 
         let tasks = Mutex::new(JoinSet::new());
         let connect = async |number: usize, role, targets: Vec<Target>| {
             let actor = Arc::new(Actor::connect(endpoints, number, role, &recorder).await?);
             for target in targets {
-                let actor = Arc::clone(&actor);
-                let watch = Watch { actor, target, version: since.clone(), arrivals: Arc::clone(&arrivals) };
-                let reader = watch.start().await?;
+                let reader =
+                    watch::start(Arc::clone(&actor), target, since.clone(), Arc::clone(&arrivals)).await?;
                 tasks.lock().spawn(reader);
             }
             Ok::<Arc<Actor>, Failure>(actor)
@@ -195,8 +179,6 @@ impl Cluster {
         for number in 0..(rate * f64::from(seconds)) as usize {
             let due = start + Duration::from_secs_f64(number as f64 / rate);
             sleep_until(due).await;
-            // While this program is busy or waits for a core, all latencies grow by as much.
-            self.recorder.record(OWN_DELAY, Scope::Other, due.elapsed(), 0);
 
             replacements.spawn(churn::replace_pod(Arc::clone(self), number));
             // A finished task keeps its memory until it is joined.

@@ -1,20 +1,17 @@
 //! Latencies by kind of request, and Kubernetes' service level objectives for their 99th percentiles.
 
 use crate::failure::Failure;
-use crate::measure::{Measured, Meter};
-use hdrhistogram::Histogram;
+use crate::measure::{Latencies, Measured, Meter, Percentiles};
+use crate::report::Details;
 use parking_lot::Mutex;
+use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Name of the time from the error of a watch until it has listed and is open again.
+/// Name of the time from the error of a watch until it is open again.
 pub(super) const RECOVERY: &str = "recovery of a watch";
-/// Names of the times by which the load generator is late.
-pub(super) const OWN_DELAY: &str = "delay of this program";
-pub(super) const OWN_LIST_DELAY: &str = "delay of this program's lists";
 /// Time in which the clients of a killed server notice that they have lost their connections.
 const KILL_NOTICED_WITHIN: Duration = Duration::from_secs(5);
 
@@ -34,14 +31,20 @@ pub(super) enum Scope {
 pub(super) struct Recorder {
     /// The requests for single objects, and all failures.
     pub(super) meter: Meter,
-    /// Number of watches that are not open at the moment.
-    pub(super) closed_watches: watch::Sender<usize>,
-    /// When a trial has killed an API server.
+    /// When a benchmark has killed an API server.
     pub(super) killed: OnceLock<Instant>,
     /// The first failure of a request that the kill does not explain.
     first_error: Mutex<Option<String>>,
-    /// In microseconds.
-    latencies: Mutex<BTreeMap<(Scope, &'static str), Histogram<u64>>>,
+    latencies: Mutex<BTreeMap<(Scope, &'static str), Latencies>>,
+}
+
+/// The results of one kind of request.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct KindOfRequest {
+    count: u64,
+    latency_milliseconds: Percentiles,
+    meets_objective: Option<bool>,
 }
 
 impl Scope {
@@ -59,7 +62,6 @@ impl Recorder {
     pub(super) fn new() -> Recorder {
         Recorder {
             meter: Meter::new(),
-            closed_watches: watch::Sender::new(0),
             killed: OnceLock::new(),
             first_error: Mutex::default(),
             latencies: Mutex::default(),
@@ -71,9 +73,7 @@ impl Recorder {
             self.meter.took(latency, bytes);
         }
 
-        let mut latencies = self.latencies.lock();
-        let histogram = latencies.entry((scope, name)).or_insert_with(Meter::histogram);
-        histogram.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(u64::MAX));
+        self.latencies.lock().entry((scope, name)).or_default().record(latency);
     }
 
     /// Forgets the latencies of watches that were resumed while the cluster started.
@@ -84,7 +84,7 @@ impl Recorder {
     /// Counts a failure. The test goes on, as a real cluster would.
     pub(super) fn note<T>(&self, result: Result<T, Failure>) {
         if let Err(error) = result {
-            self.meter.failed(error.to_string());
+            self.meter.note(&error);
 
             let follows_kill = self.killed.get().is_some_and(|killed| killed.elapsed() < KILL_NOTICED_WITHIN);
             let is_expected = follows_kill && error.is_lost_connection();
@@ -96,19 +96,19 @@ impl Recorder {
 
     /// The 99th percentile of all selected requests for single objects together.
     pub(super) fn common_p99(&self, is_selected: impl Fn(&str) -> bool) -> Duration {
-        let mut all = Meter::histogram();
+        let mut all = Latencies::default();
         for ((scope, name), histogram) in self.latencies.lock().iter() {
             if *scope == Scope::Object && is_selected(name) {
-                all += histogram;
+                all.add(histogram);
             }
         }
-        p99(&all)
+        all.quantile(0.99)
     }
 
     /// Describes an objective that was missed, or else a request that has failed.
     pub(super) fn miss(&self) -> Option<String> {
         let too_slow = self.latencies.lock().iter().find_map(|((scope, name), histogram)| {
-            let (p99, objective) = (p99(histogram), scope.objective()?);
+            let (p99, objective) = (histogram.quantile(0.99), scope.objective()?);
             (p99 > objective && !is_rare(name))
                 .then(|| format!("{name}: p99 is {p99:.1?}, above {objective:?}"))
         });
@@ -123,36 +123,27 @@ impl Recorder {
         }
     }
 
-    /// Adds a line for each kind of request.
+    /// Adds the figures of each kind of request.
     pub(super) fn report(&self, measured: &mut Measured) {
-        for ((scope, name), histogram) in self.latencies.lock().iter() {
-            let percentile = |part| Duration::from_micros(histogram.value_at_quantile(part));
-            let milliseconds = |part| percentile(part).as_secs_f64() * 1e3;
-
-            let verdict = match scope.objective() {
-                Some(objective) if percentile(0.99) <= objective => {
-                    format!("  meets the objective of {objective:?}")
-                }
-                Some(objective) => format!("  MISSES the objective of {objective:?}"),
+        let mut kinds = BTreeMap::new();
+        for ((scope, name), latencies) in self.latencies.lock().iter() {
+            let (count, percentiles) = (latencies.count(), latencies.percentiles());
+            let meets_objective = scope.objective().map(|objective| latencies.quantile(0.99) <= objective);
+            let verdict = match scope.objective().zip(meets_objective) {
+                Some((objective, true)) => format!("  meets the objective of {objective:?}"),
+                Some((objective, false)) => format!("  MISSES the objective of {objective:?}"),
                 None => String::new(),
             };
 
-            let count = histogram.len();
-            let line = format!(
-                "{count:>7}  p50 {:>7.1} ms  p99 {:>7.1} ms{verdict}",
-                milliseconds(0.5),
-                milliseconds(0.99)
-            );
-            measured.facts.push((name, line));
+            let Percentiles { p50, p99, .. } = percentiles;
+            measured.facts.push((name, format!("{count:>7}  p50 {p50:>7.1} ms  p99 {p99:>7.1} ms{verdict}")));
+            kinds.insert(*name, KindOfRequest { count, latency_milliseconds: percentiles, meets_objective });
         }
+        measured.details = Some(Details::Cluster(kinds));
     }
 }
 
-/// These requests only follow a failure. They are so few that a single one would decide a trial.
+/// These requests only follow a failure. They are so few that a single one would decide a run.
 fn is_rare(name: &str) -> bool {
     name == super::RETRIED || name == super::kubelet::GET_LEASE
-}
-
-fn p99(histogram: &Histogram<u64>) -> Duration {
-    Duration::from_micros(histogram.value_at_quantile(0.99))
 }

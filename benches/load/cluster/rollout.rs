@@ -1,16 +1,16 @@
 //! Deployments that the real controller manager and scheduler roll out. The simulated kubelets start and stop their Pods at once.
 
-use super::metadata::{split_event, version_of_event};
+use super::actor::Actor;
 use super::objectives::Scope;
+use super::watch::{self, Handler, Target};
 use super::{Cluster, ClusterArgs};
 use crate::control_plane::ControlPlane;
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
-use crate::frames::Frames;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, manifest, set};
+use crate::metadata::split_event;
 use crate::progress::{for_each, wait_for_count};
-use http_body_util::BodyExt;
 use pintle_launcher::Process;
 use pintle_meta::{Object, Value};
 use std::collections::HashMap;
@@ -19,16 +19,14 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 const REPLICAS: usize = 10;
 const CONCURRENT_CREATES: usize = 8;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Time in which no Deployment is completed, after which the others count as stuck.
 const STALL_MAX: Duration = Duration::from_secs(300);
-/// A server that ends each watch at once must not keep this program busy.
-const RESUME_PAUSE: Duration = Duration::from_millis(10);
-const BOUND_PODS: &str = "/api/v1/pods?fieldSelector=spec.nodeName%21%3D&watch=true";
+const BOUND_PODS: &str = "/api/v1/pods?fieldSelector=spec.nodeName%21%3D";
 
 /// With the default rate limits, the first Pods would take many minutes.
 const COMMON_FLAGS: &[&str] =
@@ -72,11 +70,8 @@ impl Rollouts {
         }
 
         let mut pod_watch = JoinSet::new();
-        let mut follower = PodFollower::new(cluster);
-        pod_watch.spawn(async move {
-            let result = follower.run().await;
-            follower.cluster.recorder.note(result);
-        });
+        let (operator, pods) = (Arc::clone(&cluster.operator), Target::Informer(BOUND_PODS.to_owned()));
+        pod_watch.spawn(watch::start(operator, pods, "0".to_owned(), Kubelets::new(cluster)).await?);
 
         let deployments = (args.nodes * args.pods_per_node).div_ceil(REPLICAS);
         let mut rollouts =
@@ -159,50 +154,40 @@ fn is_complete(deployment: &Value) -> bool {
 }
 
 /// Lets the kubelet of each Pod start it once, and stop it once.
-struct PodFollower {
+struct Kubelets {
     cluster: Arc<Cluster>,
     nodes_by_name: HashMap<String, usize>,
     last_actions_by_uid: HashMap<String, Action>,
     requests: JoinSet<()>,
-    /// The resourceVersion of the last event.
-    version: String,
 }
 
-impl PodFollower {
-    fn new(cluster: &Arc<Cluster>) -> PodFollower {
+impl Handler for Kubelets {
+    fn event(&mut self, actor: &Actor, event: &[u8]) {
+        if let Some((b"ADDED" | b"MODIFIED", pod)) = split_event(event) {
+            actor.recorder.note(Protobuf.decode(pod).map(|pod| self.tell_kubelet(pod)));
+        }
+        // A finished task keeps its memory until it is joined.
+        while let Some(finished) = self.requests.try_join_next() {
+            actor.recorder.note(finished.map_err(|panic| std::io::Error::other(panic).into()));
+        }
+    }
+
+    fn list(&mut self, actor: &Actor, list: &[u8]) {
+        let tell_all =
+            |list: Value| list.items_at(&["items"]).iter().for_each(|pod| self.tell_kubelet(pod.clone()));
+        actor.recorder.note(Protobuf.decode(list).map(tell_all));
+    }
+}
+
+impl Kubelets {
+    fn new(cluster: &Arc<Cluster>) -> Kubelets {
         let layout = &cluster.layout;
-        PodFollower {
+        Kubelets {
             cluster: Arc::clone(cluster),
             nodes_by_name: (0..layout.nodes).map(|node| (layout.node_name(node), node)).collect(),
             last_actions_by_uid: HashMap::new(),
             requests: JoinSet::new(),
-            version: "0".to_owned(),
         }
-    }
-
-    async fn run(&mut self) -> Result<(), Failure> {
-        // kube-apiserver ends a watch that falls behind a burst of changes, and expects the client to resume it.
-        loop {
-            self.read_one_watch().await?;
-            sleep(RESUME_PAUSE).await;
-        }
-    }
-
-    async fn read_one_watch(&mut self) -> Result<(), Failure> {
-        let watch = Protobuf.get(format!("{BOUND_PODS}&resourceVersion={}", self.version));
-        let mut body = self.cluster.operator.open(&watch).await?;
-        let mut frames = Frames::new(Protobuf);
-
-        while let Some(frame) = body.frame().await {
-            let data = frame?.into_data().unwrap_or_default();
-            for pod in changed_pods(&mut frames, &data, &mut self.version)? {
-                self.tell_kubelet(pod);
-            }
-            while let Some(finished) = self.requests.try_join_next() {
-                finished.map_err(std::io::Error::other)?;
-            }
-        }
-        Ok(())
     }
 
     fn tell_kubelet(&mut self, pod: Value) {
@@ -216,21 +201,6 @@ impl PodFollower {
         let cluster = Arc::clone(&self.cluster);
         self.requests.spawn(async move { cluster.recorder.note(act(&cluster, node, &pod, action).await) });
     }
-}
-
-/// The Pods that the events in `data` add or modify. Sets `version` to that of the last event.
-fn changed_pods(frames: &mut Frames, data: &[u8], version: &mut String) -> Result<Vec<Value>, Failure> {
-    let mut pods = Vec::new();
-    frames.push(data, |event| {
-        match version_of_event(event) {
-            Some(latest) => latest.clone_into(version),
-            None => pods.push(Err(Failure::Server("the watch of Pods has sent an error event".to_owned()))),
-        }
-        if let Some((b"ADDED" | b"MODIFIED", pod)) = split_event(event) {
-            pods.push(Protobuf.decode(pod));
-        }
-    });
-    pods.into_iter().collect()
 }
 
 async fn act(cluster: &Cluster, node: usize, pod: &Value, action: Action) -> Result<(), Failure> {

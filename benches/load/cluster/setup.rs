@@ -2,12 +2,12 @@
 
 use super::args::ClusterArgs;
 use super::layout::{Layout, NODES_PER_NAMESPACE};
-use super::metadata;
 use crate::client::{Client, Pool};
 use crate::encoding::Encoding::{Json, Protobuf};
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, POD_CONFIG_MAP, set};
+use crate::metadata;
 use crate::namespaces::make_namespaces;
 use crate::progress::for_each;
 use pintle_transport::ApiEndpoint;

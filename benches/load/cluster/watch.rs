@@ -1,44 +1,22 @@
-//! The watch of an informer: it has a random timeout, and then resumes from its last event or bookmark. After an
-//! error event, such as 410, it backs off and lists again. It does the same after the loss of its connection. That is the
-//! worst case: client-go first tries to resume, which fails if the other server has just started.
-//!
-//! Only the scheduler resumes then. Each start of a Pod waits for it, so its list would have to meet the objective for those
-//! starts, and not the longer one for lists.
-//!
-//! Upstream: cache.Reflector.watch
+//! The watches of the actors, and what they do with their events.
 
 use super::actor::{Actor, Role};
-use super::metadata::{is_expiry, read_list, version_of_event};
-use super::objectives::{OWN_LIST_DELAY, RECOVERY, Scope};
+use super::objectives::{RECOVERY, Scope};
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
-use crate::frames::{Frames, Stamp};
+use crate::frames::Stamp;
+use crate::reflector::{End, INFORMER_SECONDS, Reflector, Subscriber};
 use crate::retry::retry;
-use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use parking_lot::Mutex;
-use pintle_soak::Call;
 use rand::random_range;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-/// Minimum timeouts; the maximum is twice as long.
-const INFORMER_SECONDS: u64 = 5 * 60;
+/// The shortest timeout of a kubelet's watch of a ConfigMap.
 const CONFIG_MAP_SECONDS: u64 = 30 * 60;
-/// The pause after a failure doubles between these bounds, and jitter adds up to as much again.
-const BACKOFF_MIN: Duration = Duration::from_millis(800);
-const BACKOFF_MAX: Duration = Duration::from_secs(30);
-/// Time without a failure after which the pause is the shortest again.
-const BACKOFF_RESET: Duration = Duration::from_secs(120);
-
-const LOST_CONNECTION: &str = "watches that lost their connection";
-
-/// Kubelets begin their lists one by one, and don't wait for each other's responses. Thousands at the same instant
-/// would delay the other actors within this program, which separate machines don't.
-static LIST_TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// What an actor watches.
 #[derive(Clone, Debug)]
@@ -49,164 +27,90 @@ pub(super) enum Target {
     ConfigMap(String),
 }
 
-pub(super) struct Watch {
-    pub(super) actor: Arc<Actor>,
-    pub(super) target: Target,
-    /// The last resourceVersion that the actor has seen.
-    pub(super) version: String,
-    pub(super) arrivals: Arc<Arrivals>,
-}
-
-/// The response to one request of a watch.
-struct Stream {
-    body: Incoming,
-    deadline: Instant,
-}
-
-impl Watch {
-    /// Opens the watch, and returns the future that reads it.
-    pub(super) async fn start(self) -> Result<impl Future<Output = ()>, Failure> {
-        // As in a cluster that has run for long, each watch is at a random point of its timeout.
-        let seconds = random_range(1..=self.random_timeout());
-
-        let stream = match self.target {
-            Target::Informer(_) => self.open(seconds).await?,
-            // The Node authorizer may not know the last Pods yet, which give a kubelet access.
-            Target::ConfigMap(_) => retry(async || self.open(seconds).await).await?,
-        };
-        Ok(self.run(stream))
-    }
-
-    /// Runs until it is dropped: writers wait for its events.
-    async fn run(mut self, mut stream: Stream) {
-        let recorder = Arc::clone(&self.actor.recorder);
-        let mut backoff = BACKOFF_MIN;
-        let mut last_failure = Instant::now();
-
-        loop {
-            let error = self.read(&mut stream.body).await;
-            let ended = Instant::now();
-            let is_early = ended < stream.deadline;
-            let failure = error.or(is_early.then_some("watches that ended early"));
-            if let Some(failure) = failure {
-                recorder.meter.failed(failure.to_owned());
-            }
-
-            let resumes_anyway = error == Some(LOST_CONNECTION) && self.actor.role == Role::Scheduler;
-            let mut needs_list = error.is_some() && !resumes_anyway;
-            let mut has_failed = failure.is_some();
-            if ended > last_failure + BACKOFF_RESET {
-                backoff = BACKOFF_MIN;
-            }
-
-            recorder.closed_watches.send_modify(|count| *count += 1);
-            stream = loop {
-                if has_failed {
-                    last_failure = Instant::now();
-                    sleep(backoff.mul_f64(random_range(1.0..2.0))).await;
-                    backoff = BACKOFF_MAX.min(2 * backoff);
-                }
-
-                // The future of a request is large, and would otherwise be part of each watch all the time.
-                match Box::pin(self.resume(&mut needs_list)).await {
-                    Ok(stream) => break stream,
-                    failed => recorder.note(failed),
-                }
-                has_failed = true;
-            };
-            recorder.closed_watches.send_modify(|count| *count -= 1);
-            if has_failed {
-                recorder.record(RECOVERY, Scope::List, ended.elapsed(), 0);
-            }
-        }
-    }
-
-    async fn resume(&mut self, needs_list: &mut bool) -> Result<Stream, Failure> {
-        if *needs_list {
-            self.list().await?;
-            *needs_list = false;
-        }
-
-        let start = Instant::now();
-        let stream = self.open(self.random_timeout()).await?;
-        self.actor.recorder.record("resume a watch", Scope::Other, start.elapsed(), 0);
-        Ok(stream)
-    }
+/// What an actor does with the objects that it watches. They are in protobuf.
+pub(super) trait Handler {
+    fn event(&mut self, actor: &Actor, event: &[u8]);
 
     /// The items stand in for the events that were missed.
-    async fn list(&mut self) -> Result<(), Failure> {
-        // The start of a Pod waits for the list of Pods, and must not depend on this program's queue.
-        let lists_pods = matches!(&self.target, Target::Informer(path) if path.starts_with("/api/v1/pods"));
-        if matches!(self.actor.role, Role::Kubelet(_)) && !lists_pods {
-            let due = Instant::now();
-            let _turn = LIST_TURN.lock().await;
-            tokio::task::yield_now().await;
-            self.actor.recorder.record(OWN_LIST_DELAY, Scope::Other, due.elapsed(), 0);
-        }
+    fn list(&mut self, actor: &Actor, list: &[u8]);
+}
 
-        let start = Instant::now();
-        // As for an informer, the watch cache may serve the list without asking storage.
-        let response = self.actor.send_unrecorded(&self.call("resourceVersion=0")).await?;
-        self.actor.recorder.record("list again for a watch", Scope::List, start.elapsed(), 0);
+struct Watch<H> {
+    actor: Arc<Actor>,
+    handler: H,
+    /// Whether its last request has ended before its time.
+    is_broken: bool,
+}
 
-        let version = read_list(&response, |item| self.announce(item));
-        let version = version.ok_or_else(|| Failure::Server("a list has no resourceVersion".to_owned()))?;
-        version.clone_into(&mut self.version);
-        Ok(())
+/// Opens a watch after the resourceVersion `since`. The returned future reads it until it is dropped.
+pub(super) async fn start<H: Handler>(
+    actor: Arc<Actor>,
+    target: Target,
+    since: String,
+    handler: H,
+) -> Result<impl Future<Output = ()>, Failure> {
+    let (path, timeout_seconds) = match &target {
+        Target::Informer(path) => (path.clone(), INFORMER_SECONDS),
+        Target::ConfigMap(path) => (path.clone(), CONFIG_MAP_SECONDS),
+    };
+    let mut reflector =
+        Reflector { client: actor.client(), path, encoding: Protobuf, version: since, timeout_seconds };
+
+    // As in a cluster that has run for long, each watch is at a random point of its timeout.
+    let seconds = random_range(1..=reflector.random_timeout());
+    let stream = match target {
+        Target::Informer(_) => reflector.open(seconds).await?,
+        // The Node authorizer may not know the last Pods yet, which give a kubelet access.
+        Target::ConfigMap(_) => retry(async || reflector.open(seconds).await).await?,
+    };
+    Ok(reflector.run(stream, Watch { actor, handler, is_broken: false }))
+}
+
+impl<H: Handler> Subscriber for Watch<H> {
+    fn changed(&mut self, event: &[u8], _version: &str, _arrived: Instant) {
+        self.handler.event(&self.actor, event);
     }
 
-    fn call(&self, query: &str) -> Call {
-        let (Target::Informer(path) | Target::ConfigMap(path)) = &self.target;
-        let separator = if path.contains('?') { '&' } else { '?' };
-        Protobuf.get(format!("{path}{separator}{query}"))
+    fn listed(&mut self, list: &[u8], _version: &str) {
+        self.handler.list(&self.actor, list);
     }
 
-    async fn open(&self, seconds: u64) -> Result<Stream, Failure> {
-        let query =
-            format!("allowWatchBookmarks=true&resourceVersion={}&timeoutSeconds={seconds}", self.version);
-        let call = self.call(&format!("{query}&watch=true"));
-
-        let deadline = Instant::now() + Duration::from_secs(seconds);
-        Ok(Stream { body: self.actor.open(&call).await?, deadline })
-    }
-
-    /// Reads until the end, or until an error. Returns the name under which that is counted.
-    async fn read(&mut self, body: &mut Incoming) -> Option<&'static str> {
-        let mut events = Frames::new(Protobuf);
-        while let Some(frame) = body.frame().await {
-            let Ok(frame) = frame else { return Some(LOST_CONNECTION) };
-            let Ok(data) = frame.into_data() else { continue };
-
-            let mut error = None;
-            events.push(&data, |event| {
-                match version_of_event(event) {
-                    Some(version) => version.clone_into(&mut self.version),
-                    None if is_expiry(event) => error = Some("watches that ended with 410"),
-                    None => error = Some("watches that ended with another error event"),
-                }
-                self.announce(event);
-            });
-
-            if error.is_some() {
-                return error;
+    fn ended(&mut self, end: End<'_>) {
+        let meter = &self.actor.recorder.meter;
+        self.is_broken = end != End::Timeout;
+        meter.failed(match end {
+            End::Timeout => return,
+            End::Early => "watches that ended early",
+            End::LostConnection(server) => {
+                meter.lost(server);
+                "watches that lost their connection"
             }
-        }
-        None
+            End::Expired => "watches that ended with 410",
+            End::ErrorEvent => "watches that ended with another error event",
+        });
     }
 
-    fn announce(&self, object: &[u8]) {
-        if let Some(stamp) = Stamp::find(object) {
-            self.arrivals.announce(&self.actor.role, stamp);
+    fn failed(&mut self, failure: Failure) {
+        self.is_broken = true;
+        self.actor.recorder.note::<()>(Err(failure));
+    }
+
+    fn resumed(&mut self, closed_for: Duration) {
+        let (name, scope) =
+            if self.is_broken { (RECOVERY, Scope::List) } else { ("resume a watch", Scope::Other) };
+        self.actor.recorder.record(name, scope, closed_for, 0);
+    }
+}
+
+impl Handler for Arc<Arrivals> {
+    fn event(&mut self, actor: &Actor, event: &[u8]) {
+        if let Some(stamp) = Stamp::find(event) {
+            self.announce(&actor.role, stamp);
         }
     }
 
-    /// In seconds.
-    fn random_timeout(&self) -> u64 {
-        let minimum = match self.target {
-            Target::Informer(_) => INFORMER_SECONDS,
-            Target::ConfigMap(_) => CONFIG_MAP_SECONDS,
-        };
-        random_range(minimum..2 * minimum)
+    fn list(&mut self, actor: &Actor, list: &[u8]) {
+        Stamp::find_all(list).for_each(|stamp| self.announce(&actor.role, stamp));
     }
 }
 

@@ -21,11 +21,11 @@ pub(crate) use equal_load::EqualLoadArgs;
 pub(crate) use large::LargeArgs;
 pub(crate) use tenants::TenantsArgs;
 
-use crate::args::EndpointArgs;
 use crate::failure::Failure;
 use crate::machine::Machine;
 use crate::progress::bar;
 use crate::report::{OutputArgs, write};
+use crate::servers::EndpointArgs;
 use baseline::Baseline;
 use results::{COUNT, Line, PER_SECOND, Results};
 use rows::{Load, Row};

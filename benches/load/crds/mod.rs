@@ -5,28 +5,26 @@ pub(crate) mod definitions;
 mod phases;
 
 use crate::args::at_least_one;
-use crate::client::{Client, Pool};
-use crate::encoding::Encoding::Json;
+use crate::client::Pool;
 use crate::failure::Failure;
-use crate::measure::{Measured, Meter, measure, used};
+use crate::interrupt::interrupted;
+use crate::measure::{Measured, Meter, measure, measure_until_aborted, used};
 use crate::namespaces::make_namespaces;
-use crate::objects::is_managed;
+use crate::report::Details;
 use clap::Args;
 use definitions::{Definitions, MEAN_SIZE};
 use phases::{Informers, Phases};
 use pintle_benches::usage;
-use pintle_meta::Object;
-use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
+use serde::Serialize;
+use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 pub(crate) const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /// API group of all CRDs of this program, or the end of its name.
 pub(crate) const GROUP: &str = "load.example.com";
-/// Time after which the memory for each CRD is measured: allocators keep free memory for a while.
-const IDLE: Duration = Duration::from_secs(15);
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Crds {
@@ -45,22 +43,45 @@ pub(crate) struct Crds {
     /// Number of concurrent clients, each on its own connection
     #[arg(long, default_value_t = 4, value_parser = at_least_one())]
     clients: usize,
+    /// Time after which the memory for each CRD is measured, as allocators keep free memory for a while
+    #[arg(long, value_name = "SECONDS", default_value_t = 15)]
+    settle_seconds: u16,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct CrdDetails {
+    phases: Vec<Phase>,
+    /// Number of informers whose streaming list was not served, and that have listed instead.
+    plain_lists: usize,
+    bytes_per_crd: Option<u64>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Phase {
+    name: &'static str,
+    served: u64,
+    failed: u64,
+    seconds: f64,
+    cpu_seconds: Option<f64>,
+    peak_resident_bytes: Option<u64>,
 }
 
 /// Runs all phases. The results are their sums, with a line for each.
 ///
 /// # Errors
 /// If the server can't be reached, or a CRD is not established in time.
-pub(crate) async fn run(args: &Crds, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn run(args: &Crds, endpoints: &[ApiEndpoint], pids: &[u32]) -> Result<Measured, Failure> {
     let definitions = match &args.from {
         Some(directory) => Definitions::read(directory)?,
         None => Definitions::Generated { mean_size: args.size },
     };
 
     let meter = Meter::new();
-    let pool = Pool::open(endpoint, args.clients).await?;
-    let phases = Phases { endpoint, pool, clients: args.clients, meter: &meter };
-    let mut report = PhaseReport { pids, meter: &meter, lines: Vec::new() };
+    let pool = Pool::spread(endpoints, args.clients).await?;
+    let phases = Phases { endpoints, pool, clients: args.clients, meter: &meter };
+    let mut report = PhaseReport { pids, meter: &meter, phases: Vec::new() };
 
     // They stay open while the memory is measured.
     let mut informers = None;
@@ -69,15 +90,30 @@ pub(crate) async fn run(args: &Crds, endpoint: &ApiEndpoint, pids: &[u32]) -> Re
         Ok(())
     };
     let title = format!("{} CRDs, {} clients", args.count, args.clients);
-    let mut measured = measure(title, "requests", pids, &meter, work).await?;
-    measured.facts = report.lines;
+    let mut measured = measure_until_aborted(title, "requests", pids, &meter, work).await?;
 
-    if let Some((before, ..)) = measured.resident {
-        sleep(IDLE).await;
-        let after = used(pids)?.map_or(0, |used| used.resident);
-        let each = after.saturating_sub(before) as f64 / 1e3 / args.count as f64;
-        measured.facts.push(("memory per CRD", format!("{each:.1} KB after {} s", IDLE.as_secs())));
+    let plain_lists = informers.as_ref().map_or(0, Informers::plain_lists);
+    let mut details = CrdDetails { phases: report.phases, plain_lists, bytes_per_crd: None };
+    measured.facts = details.phases.iter().map(|phase| (phase.name, phase.to_string())).collect();
+    if plain_lists > 0 {
+        measured.facts.push((
+            "plain lists",
+            format!("{plain_lists} informers got no streaming list, and listed instead"),
+        ));
     }
+
+    if let Some(resident) = measured.resident.filter(|_| measured.aborted.is_none()) {
+        let settle = Duration::from_secs(args.settle_seconds.into());
+        // A server that has ended meanwhile has no such figure.
+        if timeout(settle, interrupted()).await.is_err()
+            && let Ok(Some(after)) = used(pids)
+        {
+            let each = after.resident.saturating_sub(resident.before) / args.count as u64;
+            measured.facts.push(("memory per CRD", format!("{:.1} KB after {settle:?}", each as f64 / 1e3)));
+            details.bytes_per_crd = Some(each);
+        }
+    }
+    measured.details = Some(Details::Definitions(details));
     Ok(measured)
 }
 
@@ -105,7 +141,7 @@ struct PhaseReport<'a> {
     pids: &'a [u32],
     /// That of all phases.
     meter: &'a Meter,
-    lines: Vec<(&'static str, String)>,
+    phases: Vec<Phase>,
 }
 
 impl PhaseReport<'_> {
@@ -118,49 +154,47 @@ impl PhaseReport<'_> {
         let failed = || self.meter.failures().values().sum::<u64>();
         let served_before = self.meter.count();
         let failed_before = failed();
-        let highest_before = self.highest_resident()?;
+        let highest_before = self.highest_resident();
 
         let mut result = None;
         let work = async {
             result = Some(phase.await?);
             Ok(())
         };
-        let measured = measure(String::new(), name, self.pids, &Meter::new(), work).await?;
+        // A server that has ended in an earlier phase is an incident of the whole run, and no reason to abort it.
+        let pids: Vec<u32> = self.pids.iter().copied().filter(|pid| used(&[*pid]).is_ok()).collect();
+        let measured = measure(String::new(), name, &pids, &Meter::new(), work).await?;
 
-        let mut parts = vec![
-            format!("{} served", self.meter.count() - served_before),
-            format!("{} failed", failed() - failed_before),
-            format!("{:.2} s", measured.seconds),
-        ];
-        if let Some((cpu, (_, sampled, _))) = measured.cpu.zip(measured.resident) {
-            // Samples miss short peaks. The kernel does not, but only knows the highest one since the start.
-            let highest = self.highest_resident()?;
-            let peak = if highest > highest_before { highest } else { sampled };
-            parts.push(format!("{:.2} s of CPU time", cpu.as_secs_f64()));
-            parts.push(format!("peak of {:.1} MB", peak as f64 / 1e6));
-        }
+        // Samples miss short peaks. The kernel does not, but only knows the highest one since the start.
+        let highest = self.highest_resident();
+        let phase = Phase {
+            name,
+            served: self.meter.count() - served_before,
+            failed: failed() - failed_before,
+            seconds: measured.seconds,
+            cpu_seconds: measured.cpu().map(|cpu| cpu.as_secs_f64()),
+            peak_resident_bytes: measured
+                .resident
+                .map(|it| if highest > highest_before { highest } else { it.most }),
+        };
 
-        let line = parts.join(", ");
-        eprintln!("{name}: {line}");
-        self.lines.push((name, line));
+        eprintln!("{name}: {phase}");
+        self.phases.push(phase);
         Ok(result.expect("the phase has succeeded"))
     }
 
-    fn highest_resident(&self) -> Result<u64, Failure> {
-        self.pids.iter().map(|pid| Ok(usage::memory(*pid)?.peak)).sum()
+    /// Of the processes that still run.
+    fn highest_resident(&self) -> u64 {
+        self.pids.iter().filter_map(|pid| usage::memory(*pid).ok()).map(|memory| memory.peak).sum()
     }
 }
 
-/// Deletes all CRDs of this program.
-///
-/// # Errors
-/// If the server rejects a request.
-pub(crate) async fn clean(client: &mut Client) -> Result<(), Failure> {
-    let only_metadata = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
-    let list = client.fetch(&Call::get(PATH).accept(only_metadata)).await?;
-
-    for crd in list.items_at(&["items"]).iter().filter(|crd| is_managed(crd)) {
-        client.must(&Json.delete(format!("{PATH}/{}", crd.name()))).await?;
+impl fmt::Display for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} served, {} failed, {:.2} s", self.served, self.failed, self.seconds)?;
+        if let Some((cpu, peak)) = self.cpu_seconds.zip(self.peak_resident_bytes) {
+            write!(f, ", {cpu:.2} s of CPU time, peak of {:.1} MB", peak as f64 / 1e6)?;
+        }
+        Ok(())
     }
-    Ok(())
 }

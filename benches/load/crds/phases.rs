@@ -1,16 +1,16 @@
-//! What a platform team does with its CRDs, step by step. Rejected requests are counted, and not sent again.
+//! What a platform team does with its CRDs, step by step. Failed requests are counted. Only informers send one
+//! again, as those of client-go do.
 
 use super::PATH;
 use super::definitions::Definitions;
-use crate::client::{Client, Pool};
+use crate::client::{Client, Pool, collect, drain, in_time};
 use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
-use crate::listing::start_informer;
+use crate::listing::{InitialEvents, Listing};
 use crate::manifests::set;
 use crate::measure::Meter;
 use crate::progress::for_each;
 use crate::retry::retry;
-use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_meta::{Object, Value};
 use pintle_soak::Call;
@@ -27,7 +27,7 @@ const INFORMERS_PER_CONNECTION: usize = 90;
 
 /// The clients of all phases, and the recorder of their requests.
 pub(super) struct Phases<'a> {
-    pub(super) endpoint: &'a ApiEndpoint,
+    pub(super) endpoints: &'a [ApiEndpoint],
     pub(super) pool: Pool,
     pub(super) clients: usize,
     pub(super) meter: &'a Meter,
@@ -41,10 +41,13 @@ pub(super) struct Installed {
     is_namespaced: bool,
 }
 
-/// Open watches, and their connections.
-pub(super) struct Informers {
-    _pool: Pool,
-    _watches: Vec<Option<Incoming>>,
+/// Open watches.
+pub(super) struct Informers(Vec<(Listing, Incoming)>);
+
+impl Informers {
+    pub(super) fn plain_lists(&self) -> usize {
+        self.0.iter().filter(|(listing, _)| *listing == Listing::Plain).count()
+    }
 }
 
 impl Phases<'_> {
@@ -54,31 +57,31 @@ impl Phases<'_> {
         definitions: &Definitions,
         count: usize,
     ) -> Result<Vec<Installed>, Failure> {
-        let install =
-            async |number| self.install_one(self.pool.client(number), &definitions.crd(number)).await;
+        let install = async |number| {
+            let installed = self.install_one(self.pool.client(number), &definitions.crd(number)).await;
+            Ok(installed.inspect_err(|failure| self.meter.note(failure)).ok())
+        };
         let installed = for_each(count, self.clients, "CRDs", install).await?;
         Ok(installed.into_iter().flatten().collect())
     }
 
-    async fn install_one(&self, mut client: Client, crd: &Value) -> Result<Option<Installed>, Failure> {
+    async fn install_one(&self, mut client: Client, crd: &Value) -> Result<Installed, Failure> {
         let create = Json.create(PATH, crd)?;
         let sent_at = Instant::now();
-        let response = client.request(&create).await?;
-        if !response.status.is_success() {
-            self.meter.failed(response.status.to_string());
-            return Ok(None);
-        }
+        let bytes = client.must(&create).await?.len();
 
         let get = Json.get(format!("{PATH}/{}", crd.name()));
         while !is_established(&client.fetch(&get).await?) {
             if sent_at.elapsed() > ESTABLISHED_TIMEOUT {
-                return Err(Failure::Server(format!("{} was not established in time", crd.name())));
+                return Err(Failure::Server(format!(
+                    "a CRD was not established within {ESTABLISHED_TIMEOUT:?}"
+                )));
             }
             sleep(POLL_INTERVAL).await;
         }
 
-        self.meter.took(sent_at.elapsed(), response.body.len());
-        Ok(Some(Installed::new(&crd["spec"])))
+        self.meter.took(sent_at.elapsed(), bytes);
+        Ok(Installed::new(&crd["spec"]))
     }
 
     /// Creates `object` in each of the resources.
@@ -126,35 +129,56 @@ impl Phases<'_> {
 
     /// Starts an informer for each resource, all at once, as a garbage collector does.
     pub(super) async fn start_informers(&self, resources: &[Installed]) -> Result<Informers, Failure> {
-        let pool = Pool::open(self.endpoint, resources.len().div_ceil(INFORMERS_PER_CONNECTION)).await?;
+        let pool = Pool::spread(self.endpoints, resources.len().div_ceil(INFORMERS_PER_CONNECTION)).await?;
         let start = async |number: usize| {
-            let list = Json.get(resources[number].collection(None));
             let sent_at = Instant::now();
-            let (bytes, watch) = match start_informer(&mut pool.client(number), list).await {
-                Ok((bytes, watch)) => (Ok(bytes), Some(watch)),
+            let started =
+                start_any_informer(&mut pool.client(number), &resources[number].collection(None)).await;
+            let (bytes, informer) = match started {
+                Ok((bytes, listing, watch)) => (Ok(bytes), Some((listing, watch))),
                 Err(failure) => (Err(failure), None),
             };
-            self.meter.record(sent_at, bytes)?;
-            Ok(watch)
+            self.meter.record(sent_at, bytes);
+            Ok(informer)
         };
 
-        let watches = for_each(resources.len(), resources.len().max(1), "informers", start).await?;
-        Ok(Informers { _pool: pool, _watches: watches })
+        let informers = for_each(resources.len(), resources.len().max(1), "informers", start).await?;
+        Ok(Informers(informers.into_iter().flatten().collect()))
     }
 
     /// Sends a request, and records it. The response is not kept, because one may have hundreds of megabytes.
     async fn send(&self, client: usize, call: &Call) -> Result<(), Failure> {
         let sent_at = Instant::now();
-        let bytes = async {
-            let mut body = self.pool.client(client).must_open(call).await?;
-            let mut bytes = 0;
-            while let Some(frame) = body.frame().await {
-                bytes += frame?.into_data().map_or(0, |data| data.len());
-            }
-            Ok(bytes)
-        };
-        self.meter.record(sent_at, bytes.await)
+        let bytes = async { drain(self.pool.client(client).must_open(call).await?).await };
+        self.meter.record(sent_at, bytes.await);
+        Ok(())
     }
+}
+
+/// A server may serve no streaming list, as kube-apiserver on an old etcd. An informer then lists, and watches from there.
+/// Returns the size of the objects, how they were read, and the watch.
+///
+/// Upstream: cache.Reflector.ListAndWatchWithContext
+async fn start_any_informer(
+    client: &mut Client,
+    collection: &str,
+) -> Result<(usize, Listing, Incoming), Failure> {
+    let list = Json.get(collection);
+    let mut stream = client.open_despite_throttling(&Listing::Streaming.call(list.clone())).await;
+    if let Ok(watch) = &mut stream
+        && let InitialEvents::Complete { bytes } = in_time(InitialEvents::read(watch)).await?
+    {
+        return Ok((bytes, Listing::Streaming, stream?));
+    }
+    match stream {
+        Ok(_) | Err(Failure::Rejected { .. }) => {}
+        Err(failure) => return Err(failure),
+    }
+
+    let items = collect(client.open_despite_throttling(&list).await?).await?;
+    let watch =
+        format!("{collection}?watch=true&resourceVersion={}", Json.decode(&items)?.resource_version());
+    Ok((items.len(), Listing::Plain, client.open_despite_throttling(&Json.get(watch)).await?))
 }
 
 impl Installed {

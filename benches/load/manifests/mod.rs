@@ -13,6 +13,8 @@ use std::sync::LazyLock;
 /// Label of everything that this program creates. It deletes nothing that lacks the label.
 pub(crate) const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 pub(crate) const PROGRAM: &str = "pintle-load";
+/// Label with the [`RUN_ID`].
+pub(crate) const RUN_LABEL: &str = "pintle-load/run";
 /// Annotation with the time stamp.
 pub(crate) const STAMP: &str = "pintle-load/sent";
 /// Name of the ConfigMap that Pods mount.
@@ -21,6 +23,9 @@ pub(crate) const POD_CONFIG_MAP: &str = "web";
 const NODE_IMAGES: usize = 20;
 /// 2026-01-01, in seconds since 1970.
 const EPOCH: i64 = 1_767_225_600;
+
+/// Tells the objects and the events of this process from those of other runs on the same server.
+pub(crate) static RUN_ID: LazyLock<String> = LazyLock::new(|| format!("{:08x}", rand::random::<u32>()));
 
 static POD: LazyLock<Value> = LazyLock::new(|| manifest(pintle_soak::manifests::POD));
 static NODE: LazyLock<Value> = LazyLock::new(|| manifest(pintle_soak::manifests::NODE));
@@ -71,6 +76,7 @@ pub(crate) fn node(name: &str) -> Value {
     let mut node = NODE.clone();
     node.set_meta("name", name);
     set(&mut node, &["metadata", "labels", MANAGED_BY], PROGRAM);
+    set(&mut node, &["metadata", "labels", RUN_LABEL], RUN_ID.as_str());
     set(&mut node, &["metadata", "labels", "kubernetes.io/hostname"], name);
     set(&mut node, &["status", "images"], (0..NODE_IMAGES).map(image).collect::<Value>());
     node

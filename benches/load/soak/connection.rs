@@ -34,7 +34,7 @@ impl Connection for MeteredConnection {
     fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>, SendError>> {
         let exchange = async move {
             self.exchange(request).await.map_err(|error| {
-                self.meter.failed(error.to_string());
+                self.meter.note(&error);
                 SendError::NoResponse(error.to_string())
             })
         };

@@ -9,12 +9,13 @@ mod sampler;
 
 pub(crate) use args::SoakArgs;
 
-use crate::args::EndpointArgs;
 use crate::control_plane::{ControlPlane, Deployment, Program};
 use crate::failure::Failure;
+use crate::interrupt::Signals;
 use crate::measure::Meter;
 use crate::progress::bar;
 use crate::report::{OutputArgs, check_failures, write};
+use crate::servers::EndpointArgs;
 use crate::webhook::Webhook;
 use pintle_soak::{Options, Report, Workload};
 use pintle_transport::ApiEndpoint;
@@ -25,7 +26,6 @@ use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 /// Most samples of a run, however long it is.
@@ -62,9 +62,6 @@ struct Soak<'a> {
     webhook: Option<Webhook>,
 }
 
-/// Ctrl-C and SIGTERM, which no longer end the process.
-struct Signals([Signal; 2]);
-
 pub(crate) async fn run(
     args: &SoakArgs,
     endpoint: &EndpointArgs,
@@ -81,8 +78,11 @@ async fn run_on_cluster(
     endpoint: &EndpointArgs,
     report: &OutputArgs,
 ) -> Result<ExitCode, Failure> {
+    let Ok([endpoint]) = <[ApiEndpoint; 1]>::try_from(endpoint.named().await?) else {
+        return Err(Failure::Wrong("soak reads the metrics of one server\nhelp: name only one".to_owned()));
+    };
     let target = Target {
-        endpoint: crate::args::endpoint(endpoint).await?,
+        endpoint,
         pids: report.pids.clone(),
         data_dir: args.data_dir.clone(),
         webhook_address: args.webhook_address,
@@ -255,18 +255,6 @@ impl Soak<'_> {
 }
 
 impl Signals {
-    fn listen() -> Result<Signals, Failure> {
-        Ok(Signals([signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?]))
-    }
-
-    async fn next(&mut self) {
-        let [interrupt, terminate] = &mut self.0;
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    }
-
     /// Runs a step of the workload. After a signal it fails, once the step has ended or another signal arrives.
     async fn interrupt<T>(
         &mut self,

@@ -12,7 +12,8 @@ pub(super) fn page(title: &str, table: &str, report: &Report) -> String {
 
 pub(super) fn json(title: &str, report: &Report, failures: &BTreeMap<String, u64>) -> Vec<u8> {
     let quantities = report.rows.iter().map(|row| (row.series.quantity.name().into(), json_of(row)));
-    let failures = failures.iter().map(|(words, count)| (words.as_str().into(), crate::report::int(*count)));
+    let failures =
+        failures.iter().map(|(words, count)| (words.as_str().into(), Value::Int(count.cast_signed())));
 
     let mut map = Map::new();
     map.insert("title", title);

@@ -52,7 +52,10 @@ impl Sampler {
                 Quantity::Descriptors => self.descriptors(metrics),
                 Quantity::Tasks => metrics.sum("go_goroutines"),
                 Quantity::Series => metrics.series(),
-                Quantity::Latency => self.meter.take_mean_latency().map(|mean| mean.as_secs_f64()),
+                Quantity::Latency => {
+                    let (recent, _failures) = self.meter.take_recent();
+                    (recent.count() > 0).then(|| recent.mean().as_secs_f64())
+                }
                 Quantity::Allocated | Quantity::Keys => None,
             };
             // A running server has some of each. The kernel reports no writes to a file system in memory.

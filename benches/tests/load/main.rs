@@ -2,15 +2,20 @@
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod expensive;
+mod faults;
 mod soak;
+mod verdicts;
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
+use pintle_testkit::process;
 use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Identity, Protocol, Server};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::time::Duration;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
 
 /// Timeout of a run; all runs are short.
 const RUN_MAX: Duration = Duration::from_secs(60);
@@ -22,16 +27,57 @@ fn load(server: &Server, arguments: &str) -> Command {
     command
 }
 
+/// A run that writes a JSON file.
+struct Running {
+    process: Child,
+    file: PathBuf,
+}
+
+struct Ended {
+    code: Option<i32>,
+    stdout: String,
+    results: Value,
+}
+
+impl Running {
+    fn start(server: &Server, arguments: &str) -> Running {
+        let file = server.kubeconfig().with_file_name(format!("load-{}.json", rand::random::<u64>()));
+        let mut command = load(server, arguments);
+        command
+            .arg("--json-file")
+            .arg(&file)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true);
+        Running { process: command.spawn().unwrap(), file }
+    }
+
+    fn pid(&self) -> u32 {
+        self.process.id().unwrap()
+    }
+
+    async fn interrupt(self) -> Ended {
+        process::signal(self.pid(), "INT");
+        self.wait().await
+    }
+
+    async fn wait(self) -> Ended {
+        let output = timeout(RUN_MAX, self.process.wait_with_output()).await.unwrap().unwrap();
+        let json = std::fs::read(&self.file).unwrap_or_else(|error| panic!("{error}: {output:?}"));
+        let stdout = String::from_utf8(output.stdout).unwrap();
+        Ended { code: output.status.code(), stdout, results: parse(&json).unwrap() }
+    }
+}
+
+async fn try_run(server: &Server, arguments: &str) -> Ended {
+    Running::start(server, arguments).wait().await
+}
+
 /// JSON output of a successful run.
 async fn run(server: &Server, arguments: &str) -> Value {
-    let file = server.kubeconfig().with_file_name("load.json");
-    let command = load(server, &format!("{arguments} --json-file {}", file.display()));
-    let ended = program::run(command, "", RUN_MAX).await;
-    assert_eq!(ended.code, Some(0), "{arguments}: {ended:#?}");
-
-    let results = parse(&std::fs::read(&file).unwrap()).unwrap();
-    assert!(results["failures"].is_empty(), "{arguments}: {}", ended.stdout);
-    assert!(ended.stdout.contains(results.text_at(&["title"])), "{arguments}: {}", ended.stdout);
+    let Ended { code, stdout, results } = try_run(server, arguments).await;
+    assert!(code == Some(0) && results["failures"].is_empty(), "{arguments}: {code:?}: {stdout}");
+    assert!(stdout.contains(results.text_at(&["title"])), "{arguments}: {stdout}");
     results
 }
 
@@ -68,8 +114,10 @@ async fn all_types_of_load_count_their_requests() {
     let arguments = format!("list --kind pod --count 50 --rounds 4 --pid {pid} --plot {}", plot.display());
     let results = run(&server, &arguments).await;
     assert!(count(&results) == 4 && results["cpuSeconds"] != Value::Null, "{results:?}");
+    assert!(results["bytes"].as_int() > Some(4 * 50 * 1000), "{results:?}");
     assert!(is_page(&plot));
-    let pages = run(&server, "list --kind pod --count 50 --rounds 2 --limit 20").await;
+    run(&server, &format!("fill {few} --kind pod --count 50")).await;
+    let pages = run(&server, "requests list --kind pod --rounds 2 --limit 20").await;
     assert!(count(&pages) >= 2, "{pages:?}");
     for encoding in ["json", "protobuf"] {
         let list = format!("list --kind pod --rounds 2 --encoding {encoding}");
@@ -87,7 +135,11 @@ async fn all_types_of_load_count_their_requests() {
     for by in ["namespace", "name", "node"] {
         let results = run(&server, &format!("{arguments} {by} --stuck 1 --slow 1")).await;
         // There are 40 changes. Each one is delivered to six watchers, and every tenth to some of the other four.
-        assert!(count(&results) >= 6 * 20, "{by}: {results:?}");
+        assert_eq!(count(&results), 6 * 40 + 4 * 4, "{by}: {results:?}");
+        for laggard in ["stuck", "slow"] {
+            let fates = ["caughtUp", "dropped"].map(|fate| results["watch"][laggard][fate].as_int().unwrap());
+            assert_eq!(fates[0] + fates[1], 1, "{:?}", results["watch"]);
+        }
     }
 
     run(&server, "idle --watchers 20 --connections 2 --seconds 1").await;
@@ -111,13 +163,26 @@ spec:
     std::fs::write(directory.join("gates.yaml"), crd).unwrap();
 
     for source in ["--size 5000".to_owned(), format!("--from {}", directory.display())] {
-        let results = run(&server, &format!("definitions --count 3 {source}")).await;
-        let served = |phase: &str| -> u32 {
-            results.text_at(&["facts", phase]).split(' ').next().unwrap().parse().unwrap()
+        let results =
+            run(&server, &format!("definitions --count 3 --settle-seconds 0 --keep {source}")).await;
+        let served = |name: &str| {
+            let mut phases = results.items_at(&["definitions", "phases"]).iter();
+            phases.find(|phase| phase.text_at(&["name"]) == name).unwrap()["served"].as_int().unwrap()
         };
         assert_eq!(["install", "create objects", "OpenAPI v2", "start informers"].map(served), [3, 3, 1, 3]);
         assert!(served("OpenAPI v3") > 3, "{results:?}");
+        assert_eq!(results["definitions"]["plainLists"].as_int(), Some(0));
     }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn informers_list_if_the_server_has_no_streaming_lists() {
+    let flags = ["--in-memory", "--", "--feature-gates=WatchList=false"];
+    let server = Server::start_with(std::sync::Arc::new(pintle_tests::Directory::new()), &flags);
+
+    let results = run(&server, "definitions --count 2 --size 2000 --settle-seconds 0").await;
+    assert_eq!(results["definitions"]["plainLists"].as_int(), Some(2));
     server.stop().await;
 }
 
@@ -139,8 +204,8 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
         assert_eq!(created.status, 201, "{}", created.text());
     }
 
-    run(&server, "create --clients 1 --namespaces 1 --count 3").await;
-    run(&server, "definitions --count 1 --size 2000 --only-install").await;
+    run(&server, "create --clients 1 --namespaces 1 --count 3 --keep").await;
+    run(&server, "definitions --count 1 --size 2000 --only-install --settle-seconds 0 --keep").await;
     let cleaned = clean(&server).await;
     assert!(cleaned.stdout.contains("of 1 namespaces"), "{cleaned:#?}");
 
@@ -149,7 +214,8 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
     assert!(is_kept(get("/api/v1/namespaces/load-0").await));
     assert!(is_kept(get("/api/v1/namespaces/load-balancers").await));
     assert!(is_kept(get(&format!("{CRDS}/balancers.load.example.com")).await));
-    assert!(!is_kept(get("/api/v1/namespaces/load-1").await));
+    let own = get("/api/v1/namespaces?labelSelector=pintle-load/run").await;
+    assert_eq!(own.items_at(&["items"]).iter().cloned().map(is_kept).collect::<Vec<_>>(), [false]);
     assert!(!is_kept(get(&format!("{CRDS}/things0.set0.load.example.com")).await));
     assert!(get("/api/v1/namespaces/load-0/configmaps").await["items"].is_empty());
     server.stop().await;
@@ -163,9 +229,9 @@ async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
     let mut list = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap()["items"].clone();
 
     let results =
-        run(&server, "cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --events 5 --seconds 1").await;
+        run(&server, "cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --events 5 --seconds 1 --keep").await;
     assert!(count(&results) >= 3 * 23, "{results:?}");
-    assert!(results.text_at(&["facts", "start of a Pod"]).trim_start().starts_with("3 "), "{results:?}");
+    assert_eq!(results["cluster"]["start of a Pod"]["count"].as_int(), Some(3), "{results:?}");
 
     let events = list("/api/v1/events").await;
     let is_of_load = |event: &&Value| event.text_at(&["metadata", "namespace"]).starts_with("load-");
@@ -183,6 +249,10 @@ async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
     for replica_set in replica_sets.items_at(&[]) {
         assert_eq!(replica_set["status"]["readyReplicas"].as_int(), Some(1), "{replica_set:?}");
     }
+
+    // A run without --keep deletes its own Node, and no other.
+    run(&server, "cluster --nodes 1 --pods-per-node 1 --seconds 1").await;
+    assert_eq!(list("/api/v1/nodes").await.items_at(&[]).len(), 3);
 
     clean(&server).await;
     let nodes = list("/api/v1/nodes").await;

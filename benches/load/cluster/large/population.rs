@@ -2,11 +2,11 @@
 //! ConfigMap, and its Pods are on different nodes.
 
 use crate::client::Pool;
-use crate::cluster::metadata;
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, set};
+use crate::metadata;
 use crate::namespaces::create_namespace;
 use crate::progress::for_each;
 use pintle_meta::Value;

@@ -2,11 +2,11 @@
 
 use super::population::{app_name, node_name, path, pod_path};
 use crate::cluster::actor::Actor;
-use crate::cluster::metadata::{is_bookmark, version_of_event};
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
 use crate::manifests::STAMP;
+use crate::metadata::{is_bookmark, version_of_event};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_soak::Call;

@@ -2,16 +2,15 @@
 
 use crate::failure::Failure;
 use pintle_schema::protobuf::Envelope;
-use pintle_schema::protobuf::wire::{FieldContent, Fields, find};
+use pintle_schema::protobuf::wire::find;
 
 /// The field of `ObjectMeta` in each kind.
 const METADATA: u32 = 1;
 /// Fields of `ObjectMeta`.
 const UID: u32 = 5;
 const RESOURCE_VERSION: u32 = 6;
-/// Field of `ListMeta`, and that of the items of a list.
+/// Field of `ListMeta`.
 const LIST_RESOURCE_VERSION: u32 = 2;
-const ITEMS: u32 = 2;
 /// Field of `Status`.
 const REASON: u32 = 4;
 /// Fields of `WatchEvent`, and of its `RawExtension`.
@@ -21,40 +20,35 @@ const RAW: u32 = 1;
 /// Size of the length that precedes an event.
 const FRAME_HEADER: usize = 4;
 
-pub(super) fn uid(response: &[u8]) -> Result<&str, Failure> {
+pub(crate) fn uid(response: &[u8]) -> Result<&str, Failure> {
     metadata_text(response, UID).ok_or_else(|| Failure::Server("a response has no UID".to_owned()))
 }
 
 /// The resourceVersion from which a watch resumes after this event. `None` for an error.
-pub(super) fn version_of_event(frame: &[u8]) -> Option<&str> {
+pub(crate) fn version_of_event(frame: &[u8]) -> Option<&str> {
     let (event_type, object) = split_event(frame)?;
     if event_type == b"ERROR" { None } else { metadata_text(object, RESOURCE_VERSION) }
 }
 
 /// The type of an event, and its object.
-pub(super) fn split_event(frame: &[u8]) -> Option<(&[u8], &[u8])> {
+pub(crate) fn split_event(frame: &[u8]) -> Option<(&[u8], &[u8])> {
     let event = frame.get(FRAME_HEADER..)?;
     find(event, &[TYPE]).zip(find(event, &[OBJECT, RAW]))
 }
 
-pub(super) fn is_bookmark(frame: &[u8]) -> bool {
+pub(crate) fn is_bookmark(frame: &[u8]) -> bool {
     matches!(split_event(frame), Some((b"BOOKMARK", _)))
 }
 
 /// Whether an error event has the status 410.
-pub(super) fn is_expiry(frame: &[u8]) -> bool {
+pub(crate) fn is_expiry(frame: &[u8]) -> bool {
     let reason = split_event(frame).and_then(|(_, object)| find(Envelope::message(object)?, &[REASON]));
     matches!(reason, Some(b"Expired" | b"Gone"))
 }
 
-/// Passes each item of a list to `visit`, and returns the resourceVersion of the list.
-pub(super) fn read_list(response: &[u8], mut visit: impl FnMut(&[u8])) -> Option<&str> {
-    for field in Fields::new(Envelope::read(response).ok()?.raw) {
-        if let (ITEMS, FieldContent::Bytes(item)) = field.ok()? {
-            visit(item);
-        }
-    }
-    metadata_text(response, LIST_RESOURCE_VERSION)
+pub(crate) fn version_of_list(response: &[u8]) -> Result<&str, Failure> {
+    let version = metadata_text(response, LIST_RESOURCE_VERSION);
+    version.ok_or_else(|| Failure::Server("a list has no resourceVersion".to_owned()))
 }
 
 fn metadata_text(object: &[u8], number: u32) -> Option<&str> {
@@ -110,14 +104,12 @@ mod tests {
     }
 
     #[test]
-    fn list_has_items_and_a_version() {
+    fn list_has_a_version() {
         let list = r#"{"apiVersion": "v1", "kind": "PodList", "metadata": {"resourceVersion": "9"},
             "items": [{}, {}]}"#;
         let list = Protobuf.encode(&manifests::manifest(list)).unwrap();
 
-        let mut items = 0;
-        assert_eq!(read_list(&list, |_| items += 1), Some("9"));
-        assert_eq!(items, 2);
+        assert_eq!(version_of_list(&list).unwrap(), "9");
     }
 
     #[test]

@@ -1,0 +1,155 @@
+//! The CPU time and memory of the servers' processes. A process that ends is an incident, and the next one with the same
+//! command line continues its figures.
+
+use super::Meter;
+use crate::failure::Failure;
+use pintle_benches::usage;
+use serde::Serialize;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+/// What one server has used in a measurement.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ProcessUsage {
+    pub(crate) name: String,
+    /// At the start.
+    pub(crate) pid: u32,
+    pub(crate) cores: f64,
+    /// The number of cores that it may run on.
+    pub(crate) allowed_cores: u32,
+    pub(crate) peak_resident_bytes: u64,
+}
+
+/// Resources of one process, or the sum of several.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Used {
+    pub(crate) cpu: Duration,
+    /// Resident memory, in bytes.
+    pub(crate) resident: u64,
+}
+
+/// A process during a measurement.
+#[derive(Debug)]
+pub(super) struct Process {
+    usage: ProcessUsage,
+    command: Vec<String>,
+    state: State,
+    /// Since the start of the measurement.
+    pub(super) cpu: Duration,
+    pub(super) resident: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum State {
+    /// `cpu` is the process's own counter at the last sample.
+    Alive {
+        pid: u32,
+        cpu: Duration,
+        is_paused: bool,
+    },
+    Ended,
+}
+
+impl Process {
+    pub(super) fn follow(pid: u32) -> Result<Process, Failure> {
+        let read = || Ok((usage::command_line(pid)?, usage::allowed_cores(pid)?, Used::of(pid)?));
+        let (command, allowed_cores, Used { cpu, resident }) =
+            read().map_err(|error| unreadable(pid, &error))?;
+
+        let usage = ProcessUsage {
+            name: name(&command),
+            pid,
+            cores: 0.0,
+            allowed_cores,
+            peak_resident_bytes: resident,
+        };
+        let state = State::Alive { pid, cpu, is_paused: false };
+        Ok(Process { usage, command, state, cpu: Duration::ZERO, resident })
+    }
+
+    /// Returns the CPU time since the last sample, and the current memory.
+    pub(super) fn sample(&mut self, meter: &Meter) -> Used {
+        let incident = |what: &str| meter.incident(format!("{} {what}", self.usage.name));
+        if let State::Ended = self.state
+            && let Some(pid) = usage::pids().find(|pid| self.is_running_as(*pid))
+        {
+            incident("restarted");
+            self.state = State::Alive { pid, cpu: Duration::ZERO, is_paused: false };
+        }
+
+        let mut used = Used::default();
+        if let State::Alive { pid, cpu, is_paused: was_paused } = self.state {
+            self.state = match (Used::of(pid), usage::is_paused(pid)) {
+                (Ok(now), Ok(is_paused)) if self.is_running_as(pid) => {
+                    if is_paused != was_paused {
+                        incident(if is_paused { "paused" } else { "resumed" });
+                    }
+                    used = Used { cpu: now.cpu.saturating_sub(cpu), ..now };
+                    State::Alive { pid, cpu: now.cpu, is_paused }
+                }
+                _ => {
+                    incident("ended");
+                    State::Ended
+                }
+            };
+        }
+
+        self.cpu += used.cpu;
+        self.resident = used.resident;
+        self.usage.peak_resident_bytes = self.usage.peak_resident_bytes.max(used.resident);
+        used
+    }
+
+    /// A process that has ended has no command line, even while its parent has not waited for it.
+    fn is_running_as(&self, pid: u32) -> bool {
+        usage::command_line(pid).is_ok_and(|command| command == self.command)
+    }
+
+    pub(super) fn usage(&self, seconds: f64) -> ProcessUsage {
+        ProcessUsage { cores: self.cpu.as_secs_f64() / seconds, ..self.usage.clone() }
+    }
+}
+
+/// The program, with the name of a member or the port of an API server.
+fn name(command: &[String]) -> String {
+    let program = command.first().and_then(|path| Path::new(path).file_name()).unwrap_or_default().display();
+    match (usage::flag(command, "--name"), usage::flag(command, "--secure-port")) {
+        (Some(name), _) => format!("{program} {name}"),
+        (None, Some(port)) => format!("{program} :{port}"),
+        (None, None) => program.to_string(),
+    }
+}
+
+impl Used {
+    fn of(pid: u32) -> io::Result<Used> {
+        Ok(Used { cpu: usage::cpu(pid)?, resident: usage::memory(pid)?.resident })
+    }
+}
+
+/// The sum of the processes; `None` if there are none. It fails if one has ended.
+pub(crate) fn used(pids: &[u32]) -> Result<Option<Used>, Failure> {
+    let mut sum = Used::default();
+    for &pid in pids {
+        let used = Used::of(pid).map_err(|error| unreadable(pid, &error))?;
+        sum = Used { cpu: sum.cpu + used.cpu, resident: sum.resident + used.resident };
+    }
+    Ok((!pids.is_empty()).then_some(sum))
+}
+
+fn unreadable(pid: u32, error: &io::Error) -> Failure {
+    Failure::Wrong(format!(
+        "cannot measure process {pid}: {error}\nhelp: set --pid to the server's process ID"
+    ))
+}
+
+/// CPU time of each process since it had the time in `before`.
+pub(crate) fn cpu_since(pids: &[u32], before: &[Duration]) -> io::Result<Vec<Duration>> {
+    pids.iter().zip(before).map(|(pid, before)| Ok(usage::cpu(*pid)?.saturating_sub(*before))).collect()
+}
+
+/// CPU time of each process.
+pub(crate) fn cpu_times(pids: &[u32]) -> io::Result<Vec<Duration>> {
+    pids.iter().copied().map(usage::cpu).collect()
+}
