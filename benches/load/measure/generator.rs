@@ -27,11 +27,14 @@ pub(crate) struct Generator {
     pub(crate) cores: f64,
     /// Whether it has used nearly all the CPU time that its threads could get.
     pub(crate) saturated: bool,
-    /// How late its timers were.
+    /// How late its timers were, or for how long it had worked without a break.
     pub(crate) delay_milliseconds: Percentiles,
 }
 
 /// Timers that record how late they are: one beside the load, which sends, and one among the tasks, which receive.
+///
+/// A timer is punctual even while a burst of events waits in the sockets, because tasks take turns. So a tick also counts
+/// as late by the time since a thread has last run out of work: no event can have waited longer.
 pub(super) struct Timers {
     pub(super) delays: Arc<Meter>,
     beside_load: Arc<Timer>,
@@ -40,8 +43,14 @@ pub(super) struct Timers {
 }
 
 struct Timer {
-    next: Mutex<Instant>,
+    state: Mutex<TimerState>,
     delays: Arc<Meter>,
+}
+
+struct TimerState {
+    next: Instant,
+    /// How often the threads had run out of work, and when that number was first seen.
+    breaks: (u64, Instant),
 }
 
 impl Generator {
@@ -78,8 +87,10 @@ impl fmt::Display for Generator {
 impl Timers {
     pub(super) fn start() -> Timers {
         let delays = Arc::new(Meter::new());
-        let timer =
-            || Arc::new(Timer { next: Mutex::new(Instant::now() + TICK), delays: Arc::clone(&delays) });
+        let timer = || {
+            let state = TimerState { next: Instant::now() + TICK, breaks: (breaks(), Instant::now()) };
+            Arc::new(Timer { state: Mutex::new(state), delays: Arc::clone(&delays) })
+        };
         let (beside_load, among_tasks) = (timer(), timer());
 
         let mut task = JoinSet::new();
@@ -109,13 +120,24 @@ impl Timer {
 
     /// Records each tick that is due, so that a stall weighs as much as it has lasted. Returns the time of the next one.
     fn catch_up(&self) -> Instant {
-        let (now, mut next) = (Instant::now(), self.next.lock());
+        let TimerState { next, breaks: last_break } = &mut *self.state.lock();
+        let (now, breaks) = (Instant::now(), breaks());
+        if breaks != last_break.0 {
+            *last_break = (breaks, now);
+        }
+
         while *next <= now {
-            self.delays.took(now - *next, 0);
+            self.delays.took(now - last_break.1.min(*next), 0);
             *next += TICK;
         }
         *next
     }
+}
+
+/// How often the threads of the runtime have run out of work.
+fn breaks() -> u64 {
+    let metrics = Handle::current().metrics();
+    (0..metrics.num_workers()).map(|worker| metrics.worker_park_count(worker)).sum()
 }
 
 /// CPU time of this process.
@@ -140,5 +162,22 @@ mod tests {
         let stalled = Generator::judge(0.1, &timers.finish(), Duration::from_secs(2));
         assert!(!stalled.kept_up && stalled.delay_milliseconds.max >= 1990.0, "{stalled}");
         assert!(Generator::judge(0.1, &timers.finish(), Duration::from_secs(12)).kept_up);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn work_without_a_break_is_a_delay_although_timers_are_punctual() {
+        let timers = Timers::start();
+        let work = async {
+            for _ in 0..200 {
+                advance(Duration::from_millis(1)).await;
+            }
+        };
+        tokio::select! {
+            () = work => {}
+            () = timers.run() => {}
+        }
+
+        let busy = Generator::judge(0.1, &timers.finish(), Duration::from_millis(300));
+        assert!(!busy.kept_up && busy.delay_milliseconds.max >= 190.0, "{busy}");
     }
 }
