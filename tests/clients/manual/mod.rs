@@ -32,7 +32,7 @@ macro_rules! page_tests {
 
 page_tests!(programs: opentofu storage_migrator traefik);
 page_tests!(pages:
-    readme development_server testing_operators api_faults cluster_copy
+    readme development_server testing_operators api_faults cluster_copy load_testing
     admission audit authentication authorization encryption revocation
     archive backup disk_damage etcd_migration flow_control high_availability history history_on_kube_apiserver
     logs_and_traces monitoring storage storage_cluster top_and_trace troubleshooting
@@ -63,6 +63,9 @@ async fn follow(name: &str) {
         if shell.run(condition).await.status != 0 {
             return skip(advice.as_str().unwrap());
         }
+    }
+    if page.contains("$ pintle-load ") {
+        std::os::unix::fs::symlink(pintle_tests::pintle_load(), home.path().join("bin/pintle-load")).unwrap();
     }
     for (file, part) in entries(settings, "files") {
         let block =

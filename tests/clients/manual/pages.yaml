@@ -199,6 +199,21 @@ history_on_kube_apiserver:
     kubectl label: [pintle undelete namespace/shop --archive /var/lib/etcd-archive --apply, kubectl apply -f guard.yaml]
   check: [retry prints 'remove the label' kubectl delete namespace shop --dry-run=server]
 
+load_testing:
+  page: docs/operations/load-testing.md
+  # The runs are small, and no threshold depends on the speed of the machine.
+  replace:
+    --watchers 5000: --watchers 5 --objects 2 --seconds 0.2 --max-rate 20
+    --watchers 1000: --watchers 5 --objects 2
+    --seconds 30: --seconds 1
+    --rate 500: --rate 20 --clients 2 --namespaces 1
+    --count 5000: --count 5 --clients 2 --namespaces 1
+    --nodes 500: --nodes 2 --pods-per-node 1
+    definitions --count 1000: definitions --count 2 --size 2000 --settle-seconds 0
+    100ms: 50s
+    --max-regression 20: --max-regression 10000000
+  check: [grep --quiet '<svg' load.html, grep keptUp before.json]
+
 logs_and_traces:
   page: docs/operations/logs-and-traces.md
   replace: {kubectl proxy &: start proxy kubectl proxy --port=8001 && wait_for_log proxy Starting, seconds=30: seconds=1}
