@@ -213,11 +213,10 @@ impl Client {
     }
 
     async fn send(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Incoming), Failure> {
-        let Connection { servers, current } = &*self.connection;
-        let index = current.load(Ordering::Relaxed);
-        self.last_server = index;
+        self.last_server = self.connection.current.load(Ordering::Relaxed);
+        let server = &self.connection.servers[self.last_server];
 
-        let failure = match timeout(request_timeout(), servers[index].request(request)).await {
+        let failure = match timeout(request_timeout(), server.request(request)).await {
             Ok(Ok(response)) => return Ok((response.status(), response.into_body())),
             Ok(Err(SendError::NotSent(why))) => {
                 Failure::Unreachable { server: self.server().to_owned(), why }
@@ -228,10 +227,15 @@ impl Client {
             Err(_late) => Failure::Timeout(request_timeout()),
         };
 
-        // Another request on this connection may have moved it on already.
-        let next = (index + 1) % servers.len();
-        let _ = current.compare_exchange(index, next, Ordering::Relaxed, Ordering::Relaxed);
+        self.leave_server();
         Err(failure)
+    }
+
+    /// Moves the connection away from the server of the last request, unless another of its clients has done so.
+    pub(crate) fn leave_server(&self) {
+        let Connection { servers, current } = &*self.connection;
+        let next = (self.last_server + 1) % servers.len();
+        let _ = current.compare_exchange(self.last_server, next, Ordering::Relaxed, Ordering::Relaxed);
     }
 }
 

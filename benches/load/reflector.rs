@@ -164,7 +164,12 @@ impl Reflector {
         let end = loop {
             let data = match stream.body.frame().await {
                 Some(Ok(frame)) => frame.into_data().unwrap_or_default(),
-                Some(Err(_)) => break End::LostConnection(self.client.server()),
+                Some(Err(error)) if is_reset(&error) => break End::Early,
+                Some(Err(_)) => {
+                    // A server that has failed its pings would not refuse a new connection, but let it hang.
+                    self.client.leave_server();
+                    break End::LostConnection(self.client.server());
+                }
                 None if stream.opened.elapsed() < stream.timeout => break End::Early,
                 None => break End::Timeout,
             };
@@ -198,4 +203,10 @@ impl Reflector {
         let separator = if self.path.contains('?') { '&' } else { '?' };
         self.encoding.get(format!("{}{separator}{query}", self.path))
     }
+}
+
+/// Whether the server has ended only this stream, and not its connection.
+fn is_reset(error: &hyper::Error) -> bool {
+    let source = std::error::Error::source(error).and_then(|source| source.downcast_ref::<h2::Error>());
+    source.is_some_and(h2::Error::is_reset)
 }
