@@ -23,6 +23,8 @@ pub(crate) struct Search {
     max_p99_milliseconds: f64,
     /// The highest rate that has passed.
     pub(crate) events_per_second: Option<f64>,
+    /// No higher rate has missed, or the generator has not kept up with the next one.
+    is_lower_bound: bool,
     pub(crate) steps: Vec<Step>,
 }
 
@@ -170,16 +172,25 @@ impl Course {
         };
 
         let events_per_second = steps.iter().rfind(|step| step.passed).map(|step| step.events_per_second);
-        let highest = match (events_per_second, &limit) {
-            (None, _) => "none".to_owned(),
-            (Some(rate), Some(Limit::Generator) | None) => format!("at least {rate:.0} events per second"),
-            (Some(rate), Some(_)) => format!("{rate:.0} events per second"),
+        // Each rate that misses is lower than those that have missed before.
+        let next =
+            steps.iter().rfind(|step| !step.passed && Some(step.events_per_second) > events_per_second);
+        let is_lower_bound =
+            limit.is_none() || measured.aborted.is_some() || next.is_none_or(|step| !step.generator_kept_up);
+        let highest = match events_per_second {
+            None => "none".to_owned(),
+            Some(rate) if is_lower_bound => format!("at least {rate:.0} events per second"),
+            Some(rate) => format!("{rate:.0} events per second"),
         };
         measured.facts.push(("HIGHEST RATE", format!("{highest} with a p99 of at most {max_p99:?}")));
 
         let title = format!("{}, highest rate within a p99 of {max_p99:?}", load.describe_watchers());
-        details.search =
-            Some(Search { max_p99_milliseconds: max_p99.as_secs_f64() * 1e3, events_per_second, steps });
+        details.search = Some(Search {
+            max_p99_milliseconds: max_p99.as_secs_f64() * 1e3,
+            events_per_second,
+            is_lower_bound,
+            steps,
+        });
         (measured.title, measured.samples, measured.incidents, measured.limit) =
             (title, samples, incidents, limit);
         Delivery { measured, details }

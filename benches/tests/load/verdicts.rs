@@ -58,6 +58,7 @@ async fn search_rises_to_its_bound_or_falls_to_nothing() {
     let found = run(&server, &format!("{search} --max-p99 1m --max-rate 30 --plot {}", plot.display())).await;
     assert_eq!(rates(&found), [30.0, 60.0, 90.0].map(Value::Float));
     assert_eq!(found["watch"]["search"]["eventsPerSecond"], Value::Float(90.0));
+    assert_eq!(found["watch"]["search"]["isLowerBound"], Value::Bool(true));
     assert!(count(&found) == 3 * 6 && is_page(&plot), "{found:?}");
 
     // Each rate gets a second chance. On a stalled machine, writes are given up, which changes only the exit status.
