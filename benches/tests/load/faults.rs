@@ -99,7 +99,7 @@ async fn watches_beyond_the_limit_of_streams_end_the_run_with_advice() {
     let server = start_with(&["--", "--http2-max-streams-per-connection=100"]);
     run(&server, "watch --watchers 1250 --objects 1 --rate 1 --seconds 1").await;
 
-    let too_few = "watch --watchers 101 --objects 1 --connections 1 --request-timeout 15s";
+    let too_few = "watch --watchers 101 --objects 1 --connections 1 --request-timeout 30s";
     let ended = program::run(load(&server, too_few), "", 2 * RUN_MAX).await;
     assert!(ended.code == Some(1) && ended.stderr.contains("help: raise --connections"), "{ended:#?}");
     server.stop().await;
@@ -141,7 +141,9 @@ async fn stall_of_the_generator_is_reported() {
 
     // A slow machine can only make these longer.
     let Ended { results, stdout, .. } = running.interrupt().await;
-    for percentiles in [&results["generator"]["delayMilliseconds"], &results["latencyMilliseconds"]] {
+    for percentiles in
+        [&results["generator"]["delayMilliseconds"], &results["watch"]["writes"]["latencyMilliseconds"]]
+    {
         assert!(matches!(percentiles["max"], Value::Float(1000.0..)), "{stdout}");
     }
     server.stop().await;
