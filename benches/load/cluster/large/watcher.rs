@@ -2,11 +2,11 @@
 
 use super::population::{app_name, node_name, path, pod_path};
 use crate::cluster::actor::Actor;
-use crate::cluster::metadata::{is_bookmark, version_of_event};
 use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
 use crate::manifests::STAMP;
+use crate::metadata::{is_bookmark, version_of_event};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_soak::Call;
@@ -97,7 +97,7 @@ impl Watcher {
         // The future of a request is large, and would otherwise be part of each watcher all the time.
         let mut opened = Box::pin(self.open()).await;
         // A stream fails a moment before its connection counts as closed.
-        if matches!(opened, Err(Failure::Call(_))) {
+        if opened.as_ref().is_err_and(Failure::is_lost_connection) {
             opened = Box::pin(self.open()).await;
         }
         opened.inspect_err(|error| self.fail(&error.to_string())).ok()
