@@ -2,22 +2,18 @@
 
 use crate::failure::Failure;
 use pintle_benches::usage::{self, Memory};
-use pintle_launcher::{Log, Member, Process, Signal, free_ports};
-use pintle_wire::etcdserverpb::RangeRequest;
-use pintle_wire::etcdserverpb::kv_client::KvClient;
+use pintle_launcher::cluster::{self, Program, Server, Storage};
+use pintle_launcher::{Member, Signal, free_ports};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 use std::{fmt, fs, io};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint};
 
-const START_TIMEOUT: Duration = Duration::from_secs(300);
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
-/// Short, because the duration of a restart is measured.
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+const ETCD_FLAGS: [&str; 3] = ["--logger=zap", "--log-level=error", "--quota-backend-bytes=8589934592"];
 /// Metrics whose sum is the number of fsync calls: of the log, and of the state.
 const SYNCS: [&str; 2] =
     ["etcd_disk_wal_fsync_duration_seconds_count", "etcd_disk_backend_commit_duration_seconds_count"];
@@ -41,14 +37,13 @@ pub(crate) struct Programs {
 /// Cluster of one or more members.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    kind: Kind,
-    programs: Programs,
     directory: PathBuf,
-    members: Vec<Member>,
+    storage: Storage,
+    /// One for each member.
+    servers: Vec<Server>,
     /// One for each member.
     metrics_ports: Vec<u16>,
-    /// One for each member, or none while the cluster is stopped.
-    processes: Vec<Process>,
+    running: cluster::Cluster,
 }
 
 impl fmt::Display for Kind {
@@ -74,15 +69,19 @@ impl Cluster {
         }
         fs::create_dir_all(&directory)?;
 
-        let members = (0..nodes).map(|number| Member::new(format!("m{number}"), "http"));
-        let mut cluster = Cluster {
-            kind,
-            programs: programs.clone(),
-            directory,
-            members: members.collect::<io::Result<_>>()?,
-            metrics_ports: free_ports(nodes)?,
-            processes: Vec::new(),
+        let (program, flags) = match kind {
+            Kind::Etcd => (Program::Upstream(programs.etcd.clone()), ETCD_FLAGS.map(String::from).to_vec()),
+            Kind::Pintle => (Program::Pintle(programs.pintle.clone()), programs.pintle_flags.clone()),
         };
+        let storage = Storage::on_loopback((0..nodes).map(|number| format!("m{number}")), None)?;
+        let metrics_ports = free_ports(nodes)?;
+        let complete = |(server, port): (Server, &u16)| {
+            server.with(&flags).with([format!("--listen-metrics-urls=http://127.0.0.1:{port}")])
+        };
+
+        let servers = storage.servers(&program).into_iter().zip(&metrics_ports).map(complete).collect();
+        let running = cluster::Cluster::new(&directory);
+        let mut cluster = Cluster { directory, storage, servers, metrics_ports, running };
         cluster.run().await?;
         Ok(cluster)
     }
@@ -90,46 +89,16 @@ impl Cluster {
     /// Starts the stopped cluster, and waits until each member serves a linearizable read. Returns the duration.
     pub(crate) async fn run(&mut self) -> Result<Duration, Failure> {
         let started = Instant::now();
-        for (member, metrics_port) in self.members.iter().zip(&self.metrics_ports) {
-            let mut command = self.command();
-            command.args(member.flags(&self.directory.join(&member.name), &self.members));
-            command.arg(format!("--listen-metrics-urls=http://127.0.0.1:{metrics_port}"));
-            self.processes.push(Process::spawn(command, Log::named(&member.name, &self.directory))?);
-        }
-
-        let mut processes: Vec<&mut Process> = self.processes.iter_mut().collect();
-        for member in &self.members {
-            let probe = async || read_any_key(member).await;
-            let ready = Process::wait_until_ready(&mut processes, START_TIMEOUT, POLL_INTERVAL, probe).await;
-            ready.map_err(|error| {
-                let directory = self.directory.display();
-                Failure::Server(format!("{} does not respond; see {directory}: {error}", self.kind))
-            })?;
-        }
+        let healthy = self.running.start_members(&self.servers).await;
+        healthy
+            .map_err(|error| Failure::Server(format!("{error}\nhelp: see {}", self.directory.display())))?;
         Ok(started.elapsed())
-    }
-
-    /// The program, with the flags that only its implementation has.
-    fn command(&self) -> Command {
-        match self.kind {
-            Kind::Etcd => {
-                let mut command = Command::new(&self.programs.etcd);
-                command.args(["--logger", "zap", "--log-level", "error"]);
-                command.args(["--quota-backend-bytes", &(8u64 << 30).to_string()]);
-                command
-            }
-            Kind::Pintle => {
-                let mut command = Command::new(&self.programs.pintle);
-                command.arg("storage").args(&self.programs.pintle_flags);
-                command
-            }
-        }
     }
 
     /// Opens connections, evenly distributed over the members.
     pub(crate) async fn connect(&self, connections: usize) -> Result<Vec<Channel>, Failure> {
         let mut channels = Vec::with_capacity(connections);
-        for member in self.members.iter().cycle().take(connections) {
+        for member in self.storage.members.iter().cycle().take(connections) {
             channels.push(endpoint(member)?.connect().await?);
         }
         Ok(channels)
@@ -137,13 +106,13 @@ impl Cluster {
 
     /// CPU time of all members.
     pub(crate) fn cpu(&self) -> io::Result<Duration> {
-        self.pids().map(usage::cpu).sum()
+        self.running.pids().map(usage::cpu).sum()
     }
 
     /// Memory of all members.
     pub(crate) fn memory(&self) -> io::Result<Memory> {
         let mut sum = Memory::default();
-        for pid in self.pids() {
+        for pid in self.running.pids() {
             let memory = usage::memory(pid)?;
             sum.resident += memory.resident;
             sum.peak += memory.peak;
@@ -159,7 +128,7 @@ impl Cluster {
 
     /// Bytes that all members have written to the disk.
     pub(crate) fn written(&self) -> io::Result<u64> {
-        self.pids().map(usage::written).sum()
+        self.running.pids().map(usage::written).sum()
     }
 
     /// Number of fsync calls of all members, according to their metrics.
@@ -174,13 +143,9 @@ impl Cluster {
         Ok(sum)
     }
 
-    fn pids(&self) -> impl Iterator<Item = u32> {
-        self.processes.iter().map(Process::id)
-    }
-
     /// Stops all members with this signal.
     pub(crate) async fn stop(&mut self, signal: Signal) -> io::Result<()> {
-        Process::stop_all(std::mem::take(&mut self.processes), signal, STOP_TIMEOUT).await
+        self.running.stop(signal, STOP_TIMEOUT).await
     }
 
     /// Stops all members, and removes their data directories.
@@ -194,16 +159,6 @@ impl Cluster {
 fn endpoint(member: &Member) -> Result<Endpoint, Failure> {
     let endpoint = Endpoint::from_shared(member.client_url.clone())?.tcp_nodelay(true);
     Ok(endpoint.initial_stream_window_size(8 << 20).initial_connection_window_size(32 << 20))
-}
-
-async fn read_any_key(member: &Member) -> Result<(), Failure> {
-    let read = async {
-        let channel = endpoint(member)?.connect().await?;
-        let request = RangeRequest { key: "0".into(), ..RangeRequest::default() };
-        KvClient::new(channel).range(request).await?;
-        Ok(())
-    };
-    timeout(Duration::from_secs(10), read).await.map_err(io::Error::from)?
 }
 
 async fn metrics(port: u16) -> io::Result<String> {

@@ -36,9 +36,13 @@ pub fn command() -> Command {
 
 fn command_for(program: &Path) -> Command {
     let mut command = Command::new(program);
-    // Older versions refuse to start on arm64 without it.
-    command.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH);
+    allow_any_architecture(&mut command);
     command
+}
+
+/// Older versions of etcd refuse to start on arm64 without this.
+pub(crate) fn allow_any_architecture(command: &mut Command) {
+    command.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH);
 }
 
 /// Command that runs a member of `cluster` in `directory`, with its data in `data`, and with quick elections.

@@ -1,14 +1,16 @@
 //! Starts servers as processes on this machine, for tests, benchmarks, chaos tests and developer commands.
 //!
-//! A caller chooses ports with [`free_ports`], issues certificates with `pki`, builds a command line with [`Member`],
-//! [`etcd`] or [`apiserver`], and runs it as a [`Process`].
+//! `cluster` describes and starts members and API servers. Its parts are also of use alone: ports from [`free_ports`],
+//! certificates from `pki`, flags from [`Member`], [`etcd`] and [`apiserver`], and a [`Process`] with its log.
 //!
-//! The crate uses no crate of the server, and has no client: each caller probes a server with the client that it has.
+//! The crate uses no crate of the server, so it starts any release, and the upstream programs too.
 
 pub mod apiserver;
+#[cfg(feature = "cluster")]
+pub mod cluster;
 pub mod etcd;
 mod member;
-#[cfg(feature = "pki")]
+#[cfg(feature = "cluster")]
 pub mod pki;
 mod ports;
 mod process;

@@ -22,7 +22,25 @@ pub fn private_key() -> String {
 }
 
 fn new_key() -> KeyPair {
-    KeyPair::generate().expect("aws-lc-rs has P-256")
+    KeyType::P256.generate()
+}
+
+/// Algorithm of a key.
+#[derive(Clone, Copy, Debug)]
+pub enum KeyType {
+    /// Quick to generate and to sign with.
+    P256,
+    /// With 2048 bits, as kubeadm has it.
+    Rsa,
+}
+
+impl KeyType {
+    fn generate(self) -> KeyPair {
+        match self {
+            KeyType::P256 => KeyPair::generate().expect("aws-lc-rs has P-256"),
+            KeyType::Rsa => KeyPair::generate_for(&PKCS_RSA_SHA256).expect("aws-lc-rs has RSA"),
+        }
+    }
 }
 
 /// Certificate authority with a self-signed certificate.
@@ -53,13 +71,18 @@ impl Authority {
 
     /// Signs a certificate for a client. If the subject has hosts, it is valid for a server, too.
     pub fn issue(&self, subject: Subject) -> Credentials {
+        self.issue_with(subject, KeyType::P256)
+    }
+
+    /// The same with a key of this type.
+    pub fn issue_with(&self, subject: Subject, key_type: KeyType) -> Credentials {
         let mut params = subject.0;
         if !params.subject_alt_names.is_empty() {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
         params.extended_key_usages.push(ExtendedKeyUsagePurpose::ClientAuth);
 
-        let key = new_key();
+        let key = key_type.generate();
         Credentials::new(&params.signed_by(&key, &self.0).expect("the subject is valid"), &key)
     }
 }
@@ -114,7 +137,7 @@ impl Subject {
 
     /// The same with kubeadm's key type, RSA with 2048 bits.
     pub fn self_signed_rsa(self) -> Credentials {
-        self.signed_with(&KeyPair::generate_for(&PKCS_RSA_SHA256).expect("aws-lc-rs has RSA"))
+        self.signed_with(&KeyType::Rsa.generate())
     }
 
     fn signed_with(self, key: &KeyPair) -> Credentials {

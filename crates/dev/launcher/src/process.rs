@@ -8,16 +8,13 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
-#[cfg(feature = "tokio")]
-use {
-    std::time::Duration,
-    tokio::time::{Instant, sleep},
-};
+#[cfg(feature = "cluster")]
+use {std::time::Duration, tokio::time::sleep};
 
 /// Size of the log excerpt in error messages, in bytes.
 const TAIL_BYTES: u64 = 2000;
 /// Interval between two checks for the end of a process.
-#[cfg(feature = "tokio")]
+#[cfg(feature = "cluster")]
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Process of a server. Dropping it kills the process, and waits for its end.
@@ -127,29 +124,8 @@ impl Process {
     }
 }
 
-#[cfg(feature = "tokio")]
+#[cfg(feature = "cluster")]
 impl Process {
-    /// Repeats a probe every `interval` until it succeeds. Returns its last result, which is an error after `timeout`.
-    ///
-    /// # Errors
-    /// Those of the probe, or if one of the processes has ended.
-    pub async fn wait_until_ready<E: From<io::Error>>(
-        processes: &mut [&mut Process],
-        timeout: Duration,
-        interval: Duration,
-        probe: impl AsyncFn() -> Result<(), E>,
-    ) -> Result<(), E> {
-        let deadline = Instant::now() + timeout;
-        while let Err(error) = probe().await {
-            processes.iter_mut().try_for_each(|process| process.check_running())?;
-            if Instant::now() > deadline {
-                return Err(error);
-            }
-            sleep(interval).await;
-        }
-        Ok(())
-    }
-
     /// Waits until the process has ended, while other tasks go on.
     ///
     /// # Errors
@@ -247,27 +223,14 @@ impl Log {
 }
 
 #[cfg(test)]
-#[cfg(feature = "tokio")]
+#[cfg(feature = "cluster")]
 mod tests {
     use super::*;
-
-    const TIMEOUT: Duration = Duration::from_secs(300);
 
     fn shell(script: &str, directory: &Path) -> Process {
         let mut command = Command::new("sh");
         command.args(["-c", script]);
         Process::spawn(command, Log::named("server", directory)).unwrap()
-    }
-
-    #[tokio::test]
-    async fn end_during_the_start_is_reported_with_the_log() {
-        let directory = tempfile::tempdir().unwrap();
-        let mut process = shell("echo 'unknown flag' >&2; exit 3", directory.path());
-
-        let probe = async || Err(io::Error::other("connection refused"));
-        let ready = Process::wait_until_ready(&mut [&mut process], TIMEOUT, EXIT_POLL_INTERVAL, probe).await;
-
-        assert_eq!(ready.unwrap_err().to_string(), "server has ended with exit status: 3:\nunknown flag");
     }
 
     #[tokio::test]

@@ -2,6 +2,7 @@
 #![allow(clippy::print_stdout, reason = "a failed test prints the logs of its processes")]
 
 use parking_lot::Mutex;
+use pintle_launcher::cluster::Server;
 use pintle_launcher::{Log, Signal};
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
@@ -36,6 +37,11 @@ impl Process {
         });
 
         Process { process, lines: Mutex::new(lines) }
+    }
+
+    /// Waits until the server that this process runs is ready.
+    pub async fn until_ready(&mut self, server: &Server) {
+        server.wait_until_ready(|| self.process.check_running()).await.unwrap();
     }
 
     /// Process ID.
