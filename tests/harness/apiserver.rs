@@ -236,7 +236,7 @@ fn command(program: &Path, directory: &Directory, flags: &[&str]) -> std::proces
 }
 
 /// Content of the token file that defines [`TOKEN`].
-pub(crate) fn token_file() -> String {
+fn token_file() -> String {
     admin_token_file(TOKEN.trim_start_matches("Bearer "))
 }
 

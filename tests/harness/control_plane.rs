@@ -1,17 +1,16 @@
 //! Runs a control plane with the certificates and flags of kubeadm, on free loopback ports. Each component is
 //! either Pintle or the stock program. Kubernetes' programs come from `$KUBERNETES_SERVER_BIN` or `$PATH`.
 
-use crate::apiserver::{TOKEN, token_file};
+use crate::apiserver::TOKEN;
 use crate::binary::pintle;
 use crate::cluster::Cluster;
 use crate::directory::Directory;
-use crate::http::{Connection, Protocol, request};
+use crate::http::{Connection, Protocol};
 use crate::tls::dial;
 use crate::turn::wait_for_turn;
 use crate::{program, skip};
-use pintle_launcher::apiserver::address_flags;
-use pintle_launcher::{Member, etcd, free_address};
-use pintle_testkit::eventually;
+use pintle_launcher::cluster::{Pki, Program, Server, Storage};
+use pintle_launcher::{etcd, free_address};
 use pintle_testkit::process::Process;
 use std::io;
 use std::net::SocketAddr;
@@ -21,25 +20,15 @@ use std::time::Duration;
 
 /// Time limit for a run of kubeadm.
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// Shortest interval between two polls.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// kubeadm rejects a loopback address for the node. This one, reserved for documentation, is never dialed.
 const PLACEHOLDER_ADDRESS: &str = "192.0.2.1";
 
-// Paths are relative to the directory of the control plane.
+// The flags of kubeadm that `launcher` does not set. Paths are relative to the directory of the control plane.
 const STORAGE_FLAGS: &[&str] = &[
-    "--cert-file=pki/etcd/server.crt",
-    "--client-cert-auth=true",
     "--experimental-initial-corrupt-check=true",
     "--experimental-watch-progress-notify-interval=5s",
-    "--key-file=pki/etcd/server.key",
-    "--peer-cert-file=pki/etcd/peer.crt",
-    "--peer-client-cert-auth=true",
-    "--peer-key-file=pki/etcd/peer.key",
-    "--peer-trusted-ca-file=pki/etcd/ca.crt",
     "--snapshot-count=10000",
-    "--trusted-ca-file=pki/etcd/ca.crt",
 ];
 const APISERVER_FLAGS: &[&str] = &[
     "--allow-privileged=true",
@@ -47,9 +36,6 @@ const APISERVER_FLAGS: &[&str] = &[
     "--client-ca-file=pki/ca.crt",
     "--enable-admission-plugins=NodeRestriction",
     "--enable-bootstrap-token-auth=true",
-    "--etcd-cafile=pki/etcd/ca.crt",
-    "--etcd-certfile=pki/apiserver-etcd-client.crt",
-    "--etcd-keyfile=pki/apiserver-etcd-client.key",
     "--proxy-client-cert-file=pki/front-proxy-client.crt",
     "--proxy-client-key-file=pki/front-proxy-client.key",
     "--requestheader-allowed-names=front-proxy-client",
@@ -57,12 +43,7 @@ const APISERVER_FLAGS: &[&str] = &[
     "--requestheader-extra-headers-prefix=X-Remote-Extra-",
     "--requestheader-group-headers=X-Remote-Group",
     "--requestheader-username-headers=X-Remote-User",
-    "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
-    "--service-account-key-file=pki/sa.pub",
-    "--service-account-signing-key-file=pki/sa.key",
     "--service-cluster-ip-range=10.96.0.0/12",
-    "--tls-cert-file=pki/apiserver.crt",
-    "--tls-private-key-file=pki/apiserver.key",
 ];
 const CONTROLLER_MANAGER_FLAGS: &[&str] = &[
     "--client-ca-file=pki/ca.crt",
@@ -97,8 +78,8 @@ pub struct ControlPlane {
     /// Environment variables of the API servers.
     pub apiserver_variables: &'static [(&'static str, &'static str)],
     directory: Directory,
-    storage_client: SocketAddr,
-    storage_peer: SocketAddr,
+    pki: Pki,
+    storage: Storage,
 }
 
 /// Running API server of a control plane; killed on drop.
@@ -143,7 +124,10 @@ impl ControlPlane {
              apiServer: {{certSANs: [127.0.0.1]}}\n"
         );
         directory.write("kubeadm.yaml", &config);
-        directory.write("tokens.csv", &token_file());
+
+        let pki_directory = directory.path().join("pki");
+        std::fs::create_dir(&pki_directory).unwrap();
+        let pki = Pki::of_kubeadm(&pki_directory, TOKEN.trim_start_matches("Bearer ")).unwrap();
 
         let plane = ControlPlane {
             pintle: None,
@@ -151,8 +135,8 @@ impl ControlPlane {
             component_flags: &[],
             apiserver_variables: &[],
             directory,
-            storage_client: free_address().unwrap(),
-            storage_peer: free_address().unwrap(),
+            storage: Storage::on_loopback(["control-plane".to_owned()], Some(pki.storage.clone())).unwrap(),
+            pki,
         };
         plane.kubeadm_phase(&["certs", "all"]).await;
         plane
@@ -166,20 +150,13 @@ impl ControlPlane {
     /// Starts the only storage member, on the data of an earlier start if there was one. Waits until it is
     /// healthy.
     pub async fn start_storage(&self, implementation: Implementation) -> Process {
-        let mut command = match implementation {
-            Implementation::Pintle => self.pintle_command(&["storage", "--disk-reserve-bytes=0"]),
-            Implementation::Stock => etcd::command(),
-        };
-        let cluster = [Member {
-            name: "control-plane".to_owned(),
-            client_url: format!("https://{}", self.storage_client),
-            peer_url: format!("https://{}", self.storage_peer),
-        }];
-        command.args(STORAGE_FLAGS).args(cluster[0].flags(Path::new("data"), &cluster));
-        let member = self.spawn(command, "storage");
+        let program = self.program(implementation, etcd::program);
+        let server = Server::member(&program, &self.storage, &self.storage.members[0], Path::new("data"))
+            .with([self.storage.initial_cluster_flag()])
+            .with(STORAGE_FLAGS);
 
-        let connect = async || self.connect_to_storage(Some("pki/etcd/healthcheck-client")).await;
-        until_ok(connect, "/health", &[]).await;
+        let mut member = self.spawn(server.command().unwrap(), "storage");
+        member.until_ready(&server).await;
         member
     }
 
@@ -190,29 +167,25 @@ impl ControlPlane {
         flags: &[&str],
     ) -> Cluster<ControlPlaneServer> {
         let address = free_address().unwrap();
-        let mut command = match implementation {
-            Implementation::Pintle => self.pintle_command(&["apiserver"]),
-            Implementation::Stock => self.kube_apiserver_command(),
-        };
+        let program = self.program(implementation, || self.kube_apiserver());
+        let name = format!("apiserver-{implementation:?}-{}", address.port());
+        let server = Server::apiserver(&program, &name, address, &self.pki)
+            .with(self.storage.apiserver_flags())
+            .with(APISERVER_FLAGS)
+            .with(flags);
 
-        command.args(APISERVER_FLAGS).arg(format!("--etcd-servers=https://{}", self.storage_client));
-        command.args(address_flags(address));
-        command.arg("--token-auth-file=tokens.csv").args(flags);
+        let mut command = server.command().unwrap();
         command.envs(self.apiserver_variables.iter().copied());
+        let mut process = self.spawn(command, &name);
+        process.until_ready(&server).await;
 
-        let process = self.spawn(command, &format!("apiserver-{implementation:?}-{}", address.port()));
-
-        let connect = async || self.connect_to_apiserver(address, None).await;
-        // Anonymous probes are forbidden until the default roles exist.
-        until_ok(&connect, "/readyz", &[("authorization", TOKEN)]).await;
-
-        let client = connect().await.unwrap();
+        let client = self.connect_to_apiserver(address, None).await.unwrap();
         Cluster { server: ControlPlaneServer { address, _process: process }, client }
     }
 
     /// Major and minor version of kube-apiserver, such as `1.34`.
     pub async fn kube_apiserver_version(&self) -> String {
-        let mut command = self.kube_apiserver_command();
+        let mut command = Command::new(self.kube_apiserver());
         command.arg("--version");
         let output = program::run(command.into(), "", TIMEOUT).await.assert_success();
         let numbers: Vec<&str> = output.trim_start_matches("Kubernetes v").split('.').take(2).collect();
@@ -251,7 +224,7 @@ impl ControlPlane {
     pub fn storage_client_flags(&self) -> [String; 4] {
         let file = |flag: &str, name: &str| format!("--{flag}={}", self.path(name).display());
         [
-            format!("--endpoints=https://{}", self.storage_client),
+            format!("--endpoints={}", self.storage.members[0].client_url),
             file("cacert", "pki/etcd/ca.crt"),
             file("cert", "pki/etcd/healthcheck-client.crt"),
             file("key", "pki/etcd/healthcheck-client.key"),
@@ -263,7 +236,8 @@ impl ControlPlane {
     /// # Errors
     /// When the connection or the TLS handshake fails.
     pub async fn connect_to_storage(&self, client: Option<&str>) -> io::Result<Connection> {
-        self.connect(self.storage_client, "pki/etcd/ca.crt", client).await
+        let address = self.storage.members[0].client_url.trim_start_matches("https://").parse().unwrap();
+        self.connect(address, "pki/etcd/ca.crt", client).await
     }
 
     async fn connect(&self, address: SocketAddr, ca: &str, client: Option<&str>) -> io::Result<Connection> {
@@ -300,40 +274,23 @@ impl ControlPlane {
         program::run(command.into(), "", TIMEOUT).await.assert_success();
     }
 
-    fn kube_apiserver_command(&self) -> Command {
-        match &self.kube_apiserver {
-            Some(program) => Command::new(program),
-            None => stock_command("kube-apiserver"),
-        }
+    fn kube_apiserver(&self) -> PathBuf {
+        self.kube_apiserver.clone().or_else(|| find_program("kube-apiserver")).expect("it is installed")
     }
 
-    fn pintle_command(&self, arguments: &[&str]) -> Command {
-        let mut command = match &self.pintle {
-            Some(program) => Command::new(program),
-            None => Command::new(pintle()),
-        };
-        command.args(arguments);
-        command
+    fn program(&self, implementation: Implementation, stock: impl FnOnce() -> PathBuf) -> Program {
+        match implementation {
+            Implementation::Pintle => {
+                Program::Pintle(self.pintle.clone().unwrap_or_else(|| pintle().to_owned()))
+            }
+            Implementation::Stock => Program::Upstream(stock()),
+        }
     }
 
     fn spawn(&self, mut command: Command, name: &str) -> Process {
         command.current_dir(self.directory.path());
         Process::spawn(command, self.path(&format!("{name}.log")))
     }
-}
-
-/// Polls a path on new connections until it returns 200.
-async fn until_ok(connect: impl AsyncFn() -> io::Result<Connection>, path: &str, headers: &[(&str, &str)]) {
-    let get = async || {
-        let mut connection = connect().await?;
-        let response = connection.send(request("GET", path, headers, "")).await.map_err(io::Error::other)?;
-        if response.status != 200 {
-            return Err(io::Error::other(format!("{} {}", response.status, response.text())));
-        }
-        Ok(())
-    };
-
-    eventually!(every = POLL_INTERVAL, get().await, "{path} does not return 200").await;
 }
 
 pub(crate) fn stock_command(name: &str) -> Command {

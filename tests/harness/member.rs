@@ -4,13 +4,13 @@ use crate::binary::pintle;
 use crate::directory::Directory;
 use crate::program::{self, ProgramOutput};
 use crate::turn::wait_for_turn;
+use pintle_launcher::cluster::{Program, Server, Storage};
 use pintle_launcher::{Member, free_ports};
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use std::ffi::OsStr;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -53,16 +53,17 @@ impl Plan {
 
     /// Value of `--initial-cluster`.
     pub fn initial_cluster(&self) -> String {
-        let members: Vec<Member> = (0..self.peers.len()).map(|index| self.member(index)).collect();
-        Member::initial_cluster(&members)
+        Member::initial_cluster(&self.describe().members)
     }
 
-    fn member(&self, index: usize) -> Member {
-        Member {
+    fn describe(&self) -> Storage {
+        let member = |(index, (client, peer)): (usize, (&String, &String))| Member {
             name: Plan::name(index),
-            client_url: self.clients[index].clone(),
-            peer_url: self.peers[index].clone(),
-        }
+            client_url: client.clone(),
+            peer_url: peer.clone(),
+        };
+        let members = self.clients.iter().zip(&self.peers).enumerate().map(member).collect();
+        Storage { members, token: self.token.clone(), tls: None }
     }
 
     /// Flag that connects an API server to all members.
@@ -87,12 +88,14 @@ impl Plan {
 
     /// Like `start_with`, with this program, which may be an earlier release.
     pub fn start_program(&self, program: &Path, index: usize, directory: &Path, flags: &[&str]) -> Process {
-        let member = self.member(index);
-
-        let mut command = Command::new(program);
-        command.arg("storage").args(member.identity_flags(directory)).args(member.listen_flags());
-        command.args(["--initial-cluster-token", &self.token, "--disk-reserve-bytes", "0"]).args(flags);
-        Process::spawn(command, directory.with_extension("log"))
+        let storage = self.describe();
+        let server = Server::member(
+            &Program::Pintle(program.to_owned()),
+            &storage,
+            &storage.members[index],
+            directory,
+        );
+        Process::spawn(server.with(flags).command().unwrap(), directory.with_extension("log"))
     }
 
     /// Runs `pintle ctl` with all endpoints and a command line, which is split at white space.

@@ -4,8 +4,8 @@
 use crate::binary::pintle;
 use crate::directory::Directory;
 use crate::etcd::Etcd;
+use pintle_launcher::cluster::{self, Program, Server, StorageTls};
 use pintle_launcher::pki::{Authority, Subject};
-use pintle_launcher::{Member, free_ports};
 use pintle_storage::etcd::{self, Options, TlsFiles};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_testkit::process::Process;
@@ -78,23 +78,14 @@ impl ShapedStorage {
 
 /// The tenant is called `registry`, because some messages of the API have the default prefix.
 fn start_shared_member(files: &Path) -> (String, Running) {
-    let ports = free_ports(2).unwrap();
-    let url = format!("https://127.0.0.1:{}", ports[0]);
-    let member = Member {
-        name: "shared".into(),
-        client_url: url.clone(),
-        peer_url: format!("http://127.0.0.1:{}", ports[1]),
-    };
+    let [member, client] = ["server", "root"].map(|name| cluster::TlsFiles::named(name, files));
+    let tls = StorageTls { member, peer: None, client };
+    let storage = cluster::Storage::on_loopback(["shared".to_owned()], Some(tls)).unwrap();
+    let member = &storage.members[0];
+    let url = member.client_url.clone();
 
-    let mut command = Command::new(pintle());
-    command
-        .current_dir(files)
-        .arg("storage")
-        .args(member.identity_flags(&files.join("data")))
-        .args(member.listen_flags());
-    command.args(["--cert-file=server.crt", "--key-file=server.key", "--trusted-ca-file=ca.crt"]);
-    command.args(["--client-cert-auth", "--disk-reserve-bytes=0"]);
-    let process = Process::spawn(command, files.join("log"));
+    let server = Server::member(&Program::Pintle(pintle().to_owned()), &storage, member, &files.join("data"));
+    let process = Process::spawn(server.command().unwrap(), files.join("log"));
 
     let ctl = |line: &str| {
         let mut command = Command::new(pintle());
