@@ -255,7 +255,7 @@ impl Cluster {
     pub(crate) fn save_backup(&self) -> Result<PathBuf, Failure> {
         let backup = self.directory.join("backup.db");
         let mut flags = vec![format!("--endpoints={}", self.members[0].client_url())];
-        flags.extend(self.environment.certificates.flags("cacert", "cert", "key"));
+        flags.extend(self.environment.certificates.pki.storage.client.flags("cacert", "cert", "key"));
         flags.extend(["--dial-timeout=30s", "--command-timeout=60s"].map(str::to_owned));
         self.run_snapshot_command("save", &backup, &flags)?;
 
@@ -282,7 +282,7 @@ impl Cluster {
             self.lose_directory(index)?;
             self.members[index].bootstrap = Bootstrap::Together;
 
-            let mut flags = self.members[index].identity_flags(&self.members, token);
+            let mut flags = self.members[index].identity_flags(&self.describe());
             if !bumps_revision {
                 flags.extend(["--bump-revision=0", "--mark-compacted=false"].map(str::to_owned));
             }

@@ -2,6 +2,7 @@
 
 use super::Process;
 use crate::environment::Certificates;
+use pintle_launcher::cluster::{Program, Server, Storage};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
@@ -88,61 +89,65 @@ impl Member {
         pintle_launcher::Member { name, client_url: self.client_url(), peer_url: self.peer_url() }
     }
 
-    /// The flags that `pintle storage` and `pintle ctl snapshot restore` have in common.
-    pub(super) fn identity_flags(&self, all: &[Member], token: &str) -> Vec<String> {
+    /// The flags that `pintle storage` and `pintle ctl snapshot restore` have in common, for an initial member.
+    pub(super) fn identity_flags(&self, storage: &Storage) -> Vec<String> {
         if self.embedded_in.is_some() {
             return vec![format!("--data-dir={}", self.directory().display())];
         }
-
-        let listed = if self.bootstrap == Bootstrap::Alone { std::slice::from_ref(self) } else { all };
-        let listed: Vec<_> = listed.iter().map(Member::urls).collect();
-
-        let mut flags = self.urls().identity_flags(&self.directory());
-        flags.push(format!("--initial-cluster={}", pintle_launcher::Member::initial_cluster(&listed)));
-        flags.push(format!("--initial-cluster-token={token}"));
-        flags
+        [storage.identity_flags(&self.urls(), &self.directory()), vec![storage.initial_cluster_flag()]]
+            .concat()
     }
 
     /// Its command line.
-    pub(crate) fn arguments(&self, all: &[Member], token: &str, certificates: &Certificates) -> Vec<String> {
+    pub(crate) fn arguments(&self, storage: &Storage) -> Vec<String> {
         if let Some(apiserver) = &self.embedded_in {
-            return [apiserver.clone(), self.embedded_flags(certificates)].concat();
+            return [apiserver.clone(), self.embedded_flags(storage)].concat();
         }
 
-        let state = if self.bootstrap == Bootstrap::Added { "existing" } else { "new" };
-        let mut arguments = vec![
-            "storage".to_owned(),
+        let (state, initial_cluster) = match self.bootstrap {
+            Bootstrap::Together => ("new", storage.initial_cluster_flag()),
+            Bootstrap::Alone => {
+                ("new", Storage { members: vec![self.urls()], ..storage.clone() }.initial_cluster_flag())
+            }
+            Bootstrap::Added => ("existing", storage.initial_cluster_flag()),
+        };
+        let program = Program::Pintle(self.process.binary.clone());
+        let server = Server::member(&program, storage, &self.urls(), &self.directory()).with([
+            initial_cluster,
             format!("--initial-cluster-state={state}"),
             format!("--disk-reserve-bytes={}", self.reserve_bytes()),
             format!("--log-segment-bytes={SEGMENT_BYTES}"),
             format!("--snapshot-log-bytes={SNAPSHOT_LOG_BYTES}"),
             "--replace-lost-member=true".to_owned(),
-            "--client-cert-auth".to_owned(),
-            "--peer-client-cert-auth".to_owned(),
-        ];
-
-        arguments.extend(self.urls().listen_flags());
-        arguments.extend(self.identity_flags(all, token));
-        arguments.extend(certificates.flags("trusted-ca-file", "cert-file", "key-file"));
-        arguments.extend(certificates.flags("peer-trusted-ca-file", "peer-cert-file", "peer-key-file"));
-        arguments.extend(self.max_cluster_version.map(|limit| format!("--max-cluster-version={limit}")));
-        arguments
+        ]);
+        server.with(self.max_cluster_version.map(|limit| format!("--max-cluster-version={limit}"))).arguments
     }
 
-    fn embedded_flags(&self, certificates: &Certificates) -> Vec<String> {
+    fn embedded_flags(&self, storage: &Storage) -> Vec<String> {
         let mut flags = vec![
             format!("--embedded-storage={}", self.directory().display()),
             format!("--embedded-storage-listen-client-urls={}", self.client_url()),
         ];
 
-        flags.extend(certificates.flags(
-            "embedded-storage-trusted-ca-file",
-            "embedded-storage-cert-file",
-            "embedded-storage-key-file",
-        ));
+        flags.extend(storage.tls.iter().flat_map(|tls| {
+            tls.member.flags(
+                "embedded-storage-trusted-ca-file",
+                "embedded-storage-cert-file",
+                "embedded-storage-key-file",
+            )
+        }));
         if let Some(limit) = self.max_cluster_version {
             flags.push(format!("--embedded-storage-max-cluster-version={limit}"));
         }
         flags
+    }
+}
+
+/// The storage cluster of these members.
+pub(crate) fn describe(members: &[Member], token: &str, certificates: &Certificates) -> Storage {
+    Storage {
+        members: members.iter().map(Member::urls).collect(),
+        token: token.to_owned(),
+        tls: Some(certificates.pki.storage.clone()),
     }
 }

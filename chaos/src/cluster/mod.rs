@@ -6,13 +6,13 @@ mod process;
 mod start;
 
 pub(crate) use admin::Admin;
-pub(crate) use member::{Bootstrap, Member};
+pub(crate) use member::{Bootstrap, Member, describe};
 pub(crate) use process::Process;
 pub(crate) use start::{Settings, find_binary};
 
 use crate::environment::{Disk, Environment, tool};
 use crate::failure::Failure;
-use pintle_launcher::free_ports;
+use pintle_launcher::{cluster, free_ports};
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use std::path::PathBuf;
@@ -51,6 +51,11 @@ impl Cluster {
     /// Whether its only member runs inside of an API server.
     pub(crate) fn is_embedded(&self) -> bool {
         self.members.iter().any(|member| member.embedded_in.is_some())
+    }
+
+    /// Its members as they are now.
+    pub(crate) fn describe(&self) -> cluster::Storage {
+        describe(&self.members, &self.token, &self.environment.certificates)
     }
 
     /// Client of all members.
@@ -95,9 +100,7 @@ impl Cluster {
 
     /// Starts a member unless it is running.
     pub(crate) fn run(&mut self, index: usize) -> Result<(), Failure> {
-        let arguments =
-            self.members[index].arguments(&self.members, &self.token, &self.environment.certificates);
-        self.members[index].process.arguments = arguments;
+        self.members[index].process.arguments = self.members[index].arguments(&self.describe());
         self.members[index].process.start()
     }
 

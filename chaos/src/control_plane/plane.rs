@@ -93,7 +93,7 @@ impl ControlPlane {
         let storage = if index == 0 { &self.relay.addresses } else { members };
         process.arguments = server.arguments(cluster, args);
         process.arguments.extend(storage_flags(cluster, storage));
-        process.arguments.extend(second_storage::flag(&self.second));
+        process.arguments.extend(second_storage::flag(&self.second, cluster));
 
         self.servers.push(server);
         self.processes.push(process);

@@ -4,7 +4,7 @@
 //! directories.
 
 use super::plane::ControlPlane;
-use crate::cluster::{Cluster, Member, Process};
+use crate::cluster::{Cluster, Member, Process, describe};
 use crate::failure::Failure;
 use pintle_launcher::free_ports;
 use rand::Rng;
@@ -27,24 +27,17 @@ pub(super) fn members(main: &Cluster) -> Result<Vec<Member>, Failure> {
     }
 
     // Each command line names all members.
-    let arguments = |member: &Member| member.arguments(&members, TOKEN, &main.environment.certificates);
-    let all: Vec<Vec<String>> = members.iter().map(arguments).collect();
-    for (member, arguments) in members.iter_mut().zip(all) {
-        member.process.arguments = arguments;
+    let storage = describe(&members, TOKEN, &main.environment.certificates);
+    for member in &mut members {
+        member.process.arguments = member.arguments(&storage);
     }
     Ok(members)
 }
 
 /// Flag of the API servers; `None` without members.
-pub(super) fn flag(members: &[Member]) -> Option<String> {
-    if members.is_empty() {
-        return None;
-    }
-
-    let servers: Vec<String> = members.iter().map(Member::client_url).collect();
-    let entries = RESOURCES.map(|resource| format!("{resource}#{}", servers.join(";")));
-
-    Some(format!("--etcd-servers-overrides={}", entries.join(",")))
+pub(super) fn flag(members: &[Member], main: &Cluster) -> Option<String> {
+    let storage = describe(members, TOKEN, &main.environment.certificates);
+    (!members.is_empty()).then(|| storage.overrides_flag(&RESOURCES))
 }
 
 impl ControlPlane {

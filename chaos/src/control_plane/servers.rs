@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::https;
 use pintle_launcher::apiserver::{self, User};
+use pintle_launcher::cluster::{Program, Server};
 use pintle_launcher::free_ports;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -33,12 +34,12 @@ impl ApiServer {
 
     /// Its command line, without the flags that name its storage.
     pub(super) fn arguments(&self, cluster: &Cluster, args: &Args) -> Vec<String> {
-        let mut arguments =
-            ["apiserver", "--authorization-mode=RBAC", "--controllers=true"].map(String::from).to_vec();
-        arguments.extend(apiserver::address_flags(self.address));
+        let pki = &cluster.environment.certificates.pki;
+        let program = Program::Pintle(cluster.members[0].process.binary.clone());
+        let Server { mut arguments, .. } = Server::apiserver(&program, &self.name, self.address, pki)
+            .with(["--authorization-mode=RBAC", "--controllers=true"])
+            .with([format!("--client-ca-file={}", pki.apiserver.authority.display())]);
 
-        let certificates = &cluster.environment.certificates;
-        arguments.extend(certificates.flags("client-ca-file", "tls-cert-file", "tls-private-key-file"));
         if args.balances_connections() {
             arguments.push("--balance-connections".to_owned());
         }
@@ -52,19 +53,19 @@ impl ApiServer {
     }
 }
 
-/// The flags with which a server uses these members.
-pub(super) fn storage_flags(cluster: &Cluster, members: &[SocketAddr]) -> Vec<String> {
-    let endpoints: Vec<String> = members.iter().map(|member| format!("https://{member}")).collect();
-    let mut flags = vec![format!("--etcd-servers={}", endpoints.join(","))];
-
-    flags.extend(cluster.environment.certificates.flags("etcd-cafile", "etcd-certfile", "etcd-keyfile"));
-    flags
+/// The flags with which a server reaches the members at these addresses.
+pub(super) fn storage_flags(cluster: &Cluster, addresses: &[SocketAddr]) -> Vec<String> {
+    let mut storage = cluster.describe();
+    for (member, address) in storage.members.iter_mut().zip(addresses) {
+        member.client_url = format!("https://{address}");
+    }
+    storage.apiserver_flags()
 }
 
 fn write_kubeconfig(cluster: &Cluster, name: &str, address: SocketAddr) -> Result<PathBuf, Failure> {
-    let certificates = &cluster.environment.certificates;
-    let user = User::Certificate { certificate: &certificates.certificate, key: &certificates.key };
-    let kubeconfig = apiserver::kubeconfig(address, &certificates.authority, user);
+    let files = &cluster.environment.certificates.pki.apiserver;
+    let user = User::Certificate { certificate: &files.certificate, key: &files.key };
+    let kubeconfig = apiserver::kubeconfig(address, &files.authority, user);
 
     let path = cluster.directory.join(format!("{name}.kubeconfig"));
     std::fs::write(&path, kubeconfig)?;

@@ -25,7 +25,7 @@ impl ControlPlane {
         let environment = &self.cluster.environment;
         let listener = TcpListener::bind((environment.network.own_address(), 0)).await?;
         let url = format!("https://{}/", listener.local_addr()?);
-        let authority = std::fs::read(&environment.certificates.authority)?;
+        let authority = std::fs::read(&environment.certificates.pki.apiserver.authority)?;
 
         let mut webhook = JoinSet::new();
         webhook.spawn(accept(listener, Arc::clone(&environment.certificates.server).into()));
