@@ -32,14 +32,6 @@ pub(crate) struct Admin {
     pub(super) directory: PathBuf,
 }
 
-/// Cluster versions that a member reports.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ClusterVersions {
-    pub(crate) current: u32,
-    /// The newest one that the member agrees to.
-    pub(crate) max: u32,
-}
-
 /// A leader and its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Leadership {
@@ -62,18 +54,6 @@ impl Admin {
     async fn status(&self, index: usize) -> Option<wire::StatusResponse> {
         let mut member = MaintenanceClient::new(self.channel(index).ok()?);
         member.status(wire::StatusRequest {}).await.ok().map(tonic::Response::into_inner)
-    }
-
-    /// The cluster versions of a member; `None` if it does not report them.
-    pub(crate) async fn cluster_versions(&self, index: usize) -> Option<ClusterVersions> {
-        let mut member = MaintenanceClient::new(self.channel(index).ok()?);
-        let response = member.status(wire::StatusRequest {}).await.ok()?;
-        let version = |key: &str| response.metadata().get(key)?.to_str().ok()?.parse().ok();
-
-        Some(ClusterVersions {
-            current: version("pintle-cluster-version")?,
-            max: version("pintle-max-cluster-version")?,
-        })
     }
 
     /// Requests a transfer of the leadership to a member once. Returns whether it leads.

@@ -50,7 +50,7 @@ pub(crate) struct Args {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=7))]
     nodes: u8,
     /// Keep Events and Leases in a second storage cluster of as many members, and kill and pause those too
-    #[arg(long, conflicts_with = "upgrade_from")]
+    #[arg(long)]
     pub(super) second_storage: bool,
     /// Number of API servers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=7))]
@@ -65,7 +65,7 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(super) encryption: bool,
     /// Also renew and check node Leases, from so many connections that the API servers hold these heartbeats
-    #[arg(long, conflicts_with = "upgrade_from")]
+    #[arg(long)]
     pub(super) heartbeats: bool,
     /// Use small disks, let history fill them, and leave all compactions to the API servers
     #[arg(long, conflicts_with = "plain")]
@@ -105,11 +105,6 @@ impl Args {
     /// Number of API servers with external storage.
     pub(super) fn separate_servers(&self) -> usize {
         if self.embedded { 0 } else { self.apiservers.into() }
-    }
-
-    /// Whether the API servers get `--balance-connections`. An older program may lack that flag.
-    pub(super) fn balances_connections(&self) -> bool {
-        self.upgrade_from.is_none()
     }
 
     /// Whether the fault with this name is selected.

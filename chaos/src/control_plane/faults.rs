@@ -94,7 +94,6 @@ impl ApiFault {
             // The faults of storage hit this server.
             _ if cluster.is_embedded() => false,
             ApiFault::Cut => cluster.environment.network.supports_faults(),
-            ApiFault::Crowd => plane.balances_connections,
             ApiFault::ClockJump => cluster.environment.faketime.is_some(),
             ApiFault::KillSecond | ApiFault::KillSecondAll | ApiFault::HoldSecondAll => {
                 !plane.second.is_empty()

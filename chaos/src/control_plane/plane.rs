@@ -39,7 +39,6 @@ pub(super) struct ControlPlane {
     pub(super) relay: Relay,
     pub(super) nemesis: Nemesis,
     pub(super) has_small_disks: bool,
-    pub(super) balances_connections: bool,
     probes: JoinSet<()>,
 }
 
@@ -59,7 +58,6 @@ impl ControlPlane {
             cluster,
             nemesis,
             has_small_disks: args.small_disks,
-            balances_connections: args.balances_connections(),
             probes: JoinSet::new(),
         };
 

@@ -37,12 +37,9 @@ impl ApiServer {
         let pki = &cluster.environment.certificates.pki;
         let program = Program::Pintle(cluster.members[0].process.binary.clone());
         let Server { mut arguments, .. } = Server::apiserver(&program, &self.name, self.address, pki)
-            .with(["--authorization-mode=RBAC", "--controllers=true"])
+            .with(["--authorization-mode=RBAC", "--controllers=true", "--balance-connections"])
             .with([format!("--client-ca-file={}", pki.apiserver.authority.display())]);
 
-        if args.balances_connections() {
-            arguments.push("--balance-connections".to_owned());
-        }
         if args.encryption {
             arguments.extend(encryption::flags(self));
         }

@@ -4,13 +4,8 @@ use super::Args;
 use super::markers::Markers;
 use super::plane::ControlPlane;
 use super::steps::Step;
-use crate::cluster::HEAL_TIMEOUT;
 use crate::failure::Failure;
-use crate::nemesis::within;
 use std::path::{Path, PathBuf};
-
-/// Newest cluster version to which storage rises by itself. The next one comes with the first user, and the workload adds none.
-const VERSION_WITHOUT_USERS: u32 = 3;
 
 /// A program, and the limit of the cluster version that its members get.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,8 +26,6 @@ pub(super) enum UpgradeStep {
         from: (usize, &'static str),
         to: (usize, &'static str),
     },
-    /// Waits until the cluster has the newest version that its members support without users.
-    AwaitClusterVersion,
 }
 
 /// The steps from the `earlier` program to the `tested` one. With a limit of the cluster version, they go there, back,
@@ -53,7 +46,6 @@ pub(super) fn plan(args: &Args, earlier: &Path, tested: &Path) -> Vec<Step> {
     }
 
     let mut upgrade = [members(args.members(), &old, &new), servers(&new)].concat();
-    upgrade.push(UpgradeStep::AwaitClusterVersion);
     if args.members() > 2 {
         upgrade.push(UpgradeStep::SendSnapshot { from: (1, new.name), to: (2, new.name) });
     }
@@ -95,13 +87,8 @@ impl ControlPlane {
             }
             UpgradeStep::SendSnapshot { from: (from, sender), to: (to, receiver) } => {
                 self.nemesis.send_snapshot(&mut self.cluster, from, to).await?;
-
-                let versions = self.cluster.admin().cluster_versions(to).await;
-                let version =
-                    versions.map_or_else(|| "unknown".to_owned(), |versions| versions.current.to_string());
-                self.nemesis.note(format!("snapshot from {sender} to {receiver} at version {version}:"));
+                self.nemesis.note(format!("snapshot from {sender} to {receiver}:"));
             }
-            UpgradeStep::AwaitClusterVersion => self.await_cluster_version().await?,
         }
 
         self.heal().await?;
@@ -115,23 +102,6 @@ impl ControlPlane {
         let member = &mut self.cluster.members[index];
         member.process.binary = release.binary;
         member.max_cluster_version = release.max_cluster_version;
-        Ok(())
-    }
-
-    async fn await_cluster_version(&mut self) -> Result<(), Failure> {
-        let admin = self.cluster.admin();
-
-        for index in 0..self.cluster.len() {
-            let is_newest = async || {
-                let versions = admin.cluster_versions(index).await;
-                versions.is_some_and(|versions| versions.current == versions.max.min(VERSION_WITHOUT_USERS))
-            };
-            if !within(HEAL_TIMEOUT, is_newest).await {
-                let versions = admin.cluster_versions(index).await;
-                let what = format!("the cluster version did not rise: m{index} has {versions:?}");
-                return Err(self.cluster.unhealthy(what));
-            }
-        }
         Ok(())
     }
 }
