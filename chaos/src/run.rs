@@ -152,7 +152,7 @@ impl Clients {
     /// Heals the cluster, stops all clients, and collects their observations.
     async fn end(self, cluster: &mut Cluster, nemesis: &mut Nemesis) -> Result<Observations, Failure> {
         cluster.heal().await?;
-        self.outages.begin(NO_FAULT);
+        self.outages.end();
 
         let rejections = Arc::clone(&self.workload.rejections);
         let (acknowledged, unused_value) = self.workload.stop().await;

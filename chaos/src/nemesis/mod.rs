@@ -150,7 +150,7 @@ impl Nemesis {
     /// Attributes everything to no fault.
     pub(crate) fn end(&mut self) {
         self.current = NO_FAULT;
-        self.outages.begin(NO_FAULT);
+        self.outages.end();
     }
 
     /// Waits until a write is acknowledged that is sent from now on. It is a violation if none is.
