@@ -1,5 +1,6 @@
 //! Flags of `pintle-chaos verify`.
 
+use super::gaps::Limits;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use pintle_guarantees::{Options, Scenario};
 use pintle_transport::KubeconfigChoice;
@@ -14,10 +15,14 @@ The test needs the permissions of cluster-admin. It writes only to new namespace
 deletes them at the end. The scenario `custom-resources` also creates and deletes a CRD. The Pods of `pods` can't \
 run. Ctrl-C ends the load early; the checks and the cleanup still run.
 
-Exit status: 0 no violation, 1 a guarantee is violated, 2 an error, or nothing was checked.
+Beside the workload, probes write, get, list and watch through each server, twice in each --pause. A gap is the time \
+from one probe until it, or a later one, succeeds.
+
+Exit status: 0 passed, 1 a guarantee is violated or a limit exceeded, 2 an error, or nothing was checked.
 
 Examples:
   pintle-chaos verify --kubeconfig admin.conf --duration 10m
+  pintle-chaos verify --max-write-gap 2s --max-event-gap 2s --json-file run.json
   pintle-chaos verify --scenarios objects --pause 20ms
   pintle-chaos verify --scenarios objects,pods,custom-resources --objects 2000
   pintle-chaos verify --server https://10.0.0.1:6443 --server https://10.0.0.2:6443";
@@ -71,11 +76,29 @@ pub(crate) struct Args {
     /// Also write all requests, responses and watch events to a text file
     #[arg(long, value_name = "FILE")]
     pub(super) log: Option<PathBuf>,
+    /// Also write the results to a JSON file
+    #[arg(long, value_name = "FILE")]
+    pub(super) json_file: Option<PathBuf>,
+    /// Mark each line that is appended to this file on the timeline [default: the faults of `pintle dev`]
+    #[arg(long, value_name = "FILE")]
+    fault_log: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) limits: Limits,
 }
 
 impl Args {
     pub(super) fn kubeconfig(&self) -> KubeconfigChoice {
         KubeconfigChoice { path: self.kubeconfig.clone(), context: self.context.clone() }
+    }
+
+    /// The chosen file, or the one that `pintle dev` keeps beside its kubeconfig.
+    pub(super) fn fault_log(&self) -> Option<PathBuf> {
+        let of_dev = || {
+            let listed = || std::env::split_paths(&std::env::var_os("KUBECONFIG")?).next();
+            let kubeconfig = self.kubeconfig.clone().or_else(listed)?;
+            Some(kubeconfig.with_file_name("cluster").join("faults.log")).filter(|path| path.is_file())
+        };
+        self.fault_log.clone().or_else(of_dev)
     }
 
     /// Settings of the workload. Its namespaces have new names also if the seed is that of an earlier run.
@@ -104,7 +127,7 @@ impl Args {
 }
 
 /// Parses a positive duration in Go's format.
-fn duration(text: &str) -> Result<Duration, &'static str> {
+pub(super) fn duration(text: &str) -> Result<Duration, &'static str> {
     match pintle_meta::time::Duration::parse(text) {
         Ok(duration) if duration.nanos() > 0 => Ok(Duration::from_nanos(duration.nanos().unsigned_abs())),
         _ => Err("expected a positive duration with a unit, such as 500ms, 90s or 10m"),

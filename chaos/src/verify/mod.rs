@@ -2,10 +2,13 @@
 //! faults; the operator of the cluster does.
 //!
 //! ```text
-//! target --> load, with progress --> settle --> report --> terminal, page --> clean up
+//! target --> workload and probes, with progress --> settle --> report --> terminal, page, JSON --> clean up
 //! ```
 
 mod args;
+mod faults;
+mod gaps;
+mod json;
 mod log;
 mod page;
 mod progress;
@@ -15,7 +18,9 @@ mod terminal;
 
 pub(crate) use args::Args;
 
-use pintle_guarantees::{Options, Scenario, Workload};
+use faults::{Fault, FaultLog};
+use gaps::Longest;
+use pintle_guarantees::{Options, Probes, Scenario, Workload};
 use pintle_transport::EndpointError;
 use progress::Progress;
 use report::{Conclusion, Report};
@@ -43,26 +48,27 @@ pub(crate) fn main(args: &Args) -> ExitCode {
 async fn run(args: &Args) -> Result<Conclusion, Error> {
     let options = args.options();
     let page_path = args.report.clone().unwrap_or_else(|| PathBuf::from(format!("{}.html", options.prefix)));
-    for path in args.log.iter().chain([&page_path]) {
+    for path in args.log.iter().chain(&args.json_file).chain([&page_path]) {
         check_writable(path).map_err(|source| Error::Output { path: path.clone(), source })?;
     }
 
     let target = Target::connect(args).await?;
-    announce(&target, &options);
+    let fault_log = args.fault_log().map(FaultLog::open).transpose()?;
+    announce(args, &target, &options);
 
     // From here on, nothing returns before the cleanup.
     let mut signals = Signals::new()?;
-    let mut workload = load(args, &target, &options, &mut signals).await;
+    let mut clients = load(args, &target, &options, fault_log, &mut signals).await;
     let report = tokio::select! {
-        report = settle_and_check(&mut workload, target) => report,
+        report = settle_and_check(args, &mut clients, target) => report,
         () = signals.repeated() => Err(Error::Interrupted),
     };
     let conclusion = match report {
-        Ok(report) => publish(&report, &page_path, args.log.as_deref()),
+        Ok(report) => publish(&report, &page_path, args),
         Err(error) => fail(error),
     };
 
-    let is_clean = clean_up(workload, &options, &mut signals).await;
+    let is_clean = clean_up(clients, &options, &mut signals).await;
     Ok(if is_clean { conclusion } else { conclusion.after_error() })
 }
 
@@ -77,7 +83,7 @@ fn check_writable(path: &Path) -> io::Result<()> {
     }
 }
 
-fn announce(target: &Target, options: &Options) {
+fn announce(args: &Args, target: &Target, options: &Options) {
     terminal::note(&format!("context     {}", target.context));
     for server in &target.servers {
         terminal::note(&format!("server      {} ({})", server.url, server.version));
@@ -85,6 +91,9 @@ fn announce(target: &Target, options: &Options) {
     terminal::note(&format!("writes to   new namespaces {}-*", options.prefix));
     if let Some(crd) = crd_of(options) {
         terminal::note(&format!("and to      the new CRD {crd}"));
+    }
+    if let Some(path) = args.fault_log() {
+        terminal::note(&format!("faults in   {}", path.display()));
     }
     terminal::note(&format!("seed        {}", options.seed));
     terminal::note("the load is running: inject faults now; Ctrl-C ends it early");
@@ -95,40 +104,85 @@ fn crd_of(options: &Options) -> Option<String> {
     if options.scenarios.contains(&Scenario::CustomResources) { Some(options.crd_name()) } else { None }
 }
 
+/// The clients of a run, and what was seen beside them.
+struct Clients {
+    workload: Workload,
+    probes: Probes,
+    faults: Vec<Fault>,
+    errors: Vec<String>,
+}
+
 /// Runs the clients until the time is over, a scenario gives up, or the user interrupts.
-async fn load(args: &Args, target: &Target, options: &Options, signals: &mut Signals) -> Workload {
+async fn load(
+    args: &Args,
+    target: &Target,
+    options: &Options,
+    fault_log: Option<FaultLog>,
+    signals: &mut Signals,
+) -> Clients {
     let progress = Progress::default();
-    let connections = target.servers.iter().map(|server| progress.observe(server.connection.clone()));
-    let workload = Workload::start(connections.collect(), options.clone());
+    let connections = target.servers.iter().map(|server| server.connection.clone());
+
+    // They start together, so that their times count from the same moment.
+    let workload = Workload::start(
+        connections.clone().map(|server| progress.observe(server)).collect(),
+        options.clone(),
+    );
+    let probes = Probes::start(connections.collect(), options.clone());
+
+    let mut faults = Vec::new();
+    let mut errors = Vec::new();
+    let follow_faults = async {
+        if let Some(mut log) = fault_log {
+            let Err(error) = log.follow(workload.history(), &mut faults).await;
+            errors.push(error.to_string());
+        }
+        std::future::pending().await
+    };
 
     tokio::select! {
         () = progress.show(workload.history(), args.duration, options.pause) => {}
+        () = follow_faults => {}
         () = workload.failed() => terminal::note("a scenario has given up; ending the load early"),
         () = signals.next() => terminal::note("ending the load early; press Ctrl-C again to skip the checks"),
     }
-    workload
+    Clients { workload, probes, faults, errors }
 }
 
-async fn settle_and_check(workload: &mut Workload, target: Target) -> Result<Report, Error> {
+async fn settle_and_check(args: &Args, clients: &mut Clients, target: Target) -> Result<Report, Error> {
     let step = progress::step("reading the final state: end all faults now");
-    let (recording, errors) = workload.finish().await;
+    let patience = args.limits.patience(args.request_timeout);
+    let ((recording, failed), probed) =
+        tokio::join!(clients.workload.finish(), clients.probes.finish(patience));
     drop(step);
 
+    let mut errors = std::mem::take(&mut clients.errors);
+    errors.extend(failed.iter().map(ToString::to_string));
+    let series = probed.unwrap_or_else(|error| {
+        errors.push(format!("no gaps were measured: {error}"));
+        Vec::new()
+    });
+    let gaps = Longest::of(series, &args.limits);
+    let faults = std::mem::take(&mut clients.faults);
+
     let _step = progress::step("checking the history");
-    let errors = errors.iter().map(ToString::to_string).collect();
-    Ok(tokio::task::spawn_blocking(move || Report::new(target, recording, errors)).await?)
+    Ok(tokio::task::spawn_blocking(move || Report { gaps, faults, ..Report::new(target, recording, errors) })
+        .await?)
 }
 
 /// Prints the report, and writes its files.
-fn publish(report: &Report, page_path: &Path, log_path: Option<&Path>) -> Conclusion {
+fn publish(report: &Report, page_path: &Path, args: &Args) -> Conclusion {
     terminal::print(&report.to_string());
 
     let mut written = write_file(page_path, |out| write!(out, "{}", page::Page(report)));
     if written.is_ok() {
         terminal::print(&format!("Report: {}", page_path.display()));
     }
-    if let Some(path) = log_path {
+    if let Some(path) = &args.log {
         written = written.and(write_file(path, |out| log::write(&report.recording, out)));
+    }
+    if let Some(path) = &args.json_file {
+        written = written.and(write_file(path, |out| json::write(report, out)));
     }
 
     if let Err(error) = written {
@@ -148,10 +202,11 @@ fn write_file(path: &Path, write: impl FnOnce(&mut dyn Write) -> io::Result<()>)
 }
 
 /// Deletes the namespaces and the CRD of the workload. Returns whether they are gone.
-async fn clean_up(workload: Workload, options: &Options, signals: &mut Signals) -> bool {
+async fn clean_up(clients: Clients, options: &Options, signals: &mut Signals) -> bool {
     let step = progress::step("deleting the namespaces");
+    let both = async { tokio::join!(clients.workload.clean_up(), clients.probes.clean_up()) };
     let result = tokio::select! {
-        result = workload.clean_up() => result.map_err(|error| error.to_string()),
+        (workload, probes) = both => workload.and(probes).map_err(|error| error.to_string()),
         () = signals.repeated() => Err("interrupted".to_owned()),
     };
     drop(step);

@@ -1,7 +1,11 @@
-//! The results of a run: a verdict for each guarantee, and one for the whole.
+//! The results of a run: a verdict for each guarantee and limit, and one for the whole.
 
+use super::faults::Fault;
+use super::gaps::{COLUMNS, Longest};
 use super::target::{Product, Target};
-use pintle_guarantees::{Guarantee, Outage, Recording, Summary, Violation, check};
+use super::terminal::clock;
+use pintle_guarantees::{Guarantee, Recording, Summary, Violation, check};
+use serde::Serialize;
 use std::fmt;
 
 /// Maximum number of violations of one guarantee that are printed.
@@ -14,20 +18,26 @@ pub(super) struct Report {
     pub(super) recording: Recording,
     pub(super) summary: Summary,
     pub(super) violations: Vec<Violation>,
+    /// Empty if the probes could not run.
+    pub(super) gaps: Vec<Longest>,
+    pub(super) faults: Vec<Fault>,
     /// Why scenarios could not run or settle.
     pub(super) errors: Vec<String>,
 }
 
 /// Result of a run. Its number is the exit status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) enum Conclusion {
     Passed = 0,
-    Violated = 1,
+    /// A guarantee is violated, or a limit exceeded.
+    Failed = 1,
     Incomplete = 2,
 }
 
 /// Result for one guarantee.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) enum Verdict {
     Held,
     Violated,
@@ -59,14 +69,14 @@ impl Report {
         let summary = Summary::of(&recording);
         let violations = check(&recording);
 
-        Report { target, recording, summary, violations, errors }
+        Report { target, recording, summary, violations, gaps: Vec::new(), faults: Vec::new(), errors }
     }
 
     pub(super) fn conclusion(&self) -> Conclusion {
         let verdicts: Vec<Verdict> = self.findings().map(|finding| finding.verdict).collect();
 
-        if verdicts.contains(&Verdict::Violated) {
-            Conclusion::Violated
+        if verdicts.contains(&Verdict::Violated) || self.gaps.iter().any(Longest::is_exceeded) {
+            Conclusion::Failed
         } else if self.errors.is_empty() && verdicts.iter().any(|verdict| *verdict != Verdict::Unchecked) {
             Conclusion::Passed
         } else {
@@ -80,8 +90,15 @@ impl Report {
         let total = self.findings().count();
 
         match self.conclusion() {
-            Conclusion::Violated => {
-                format!("Failed: {} of {total} guarantees violated", count(Verdict::Violated))
+            Conclusion::Failed => {
+                let mut headline =
+                    format!("Failed: {} of {total} guarantees violated", count(Verdict::Violated));
+                let limited = self.gaps.iter().filter(|longest| longest.limit.is_some()).count();
+                if limited > 0 {
+                    let exceeded = self.gaps.iter().filter(|longest| longest.is_exceeded()).count();
+                    headline.push_str(&format!(", {exceeded} of {limited} limits exceeded"));
+                }
+                headline
             }
             Conclusion::Incomplete if self.errors.is_empty() => "Incomplete: nothing was checked".to_owned(),
             Conclusion::Incomplete => "Incomplete: a part of the workload could not run".to_owned(),
@@ -124,17 +141,33 @@ impl Report {
         self.target.product.promises(guarantee)
     }
 
-    /// The outages of all servers at once.
-    pub(super) fn cluster_outages(&self) -> impl Iterator<Item = &Outage> {
-        self.summary.outages.iter().filter(|outage| outage.server.is_none())
+    /// The URL of the server on which a gap was measured.
+    pub(super) fn server_of(&self, longest: &Longest) -> &str {
+        &self.target.servers[longest.series.server].url
     }
 
     pub(super) fn violations_of(&self, guarantee: Guarantee) -> impl Iterator<Item = &Violation> {
         self.violations.iter().filter(move |violation| violation.guarantee == guarantee)
     }
 
-    fn findings(&self) -> impl Iterator<Item = Finding> {
+    pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         Guarantee::ALL.into_iter().filter_map(|guarantee| self.finding(guarantee))
+    }
+
+    fn write_gaps(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.gaps.is_empty() {
+            return Ok(());
+        }
+        let mut rows = vec![COLUMNS.map(str::to_owned)];
+        rows.extend(self.gaps.iter().map(|longest| longest.cells(self.server_of(longest))));
+        let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or_default();
+
+        writeln!(f)?;
+        for row in &rows {
+            let cells = row.iter().enumerate().map(|(column, cell)| format!("{cell:0$}", width(column)));
+            writeln!(f, "{}", Vec::from_iter(cells).join("  ").trim_end())?;
+        }
+        Ok(())
     }
 
     /// `None` if no scenario of the guarantee has run.
@@ -159,7 +192,7 @@ impl Report {
 impl Conclusion {
     /// The conclusion after a later error, which must not hide a violation.
     pub(super) fn after_error(self) -> Conclusion {
-        if self == Conclusion::Violated { self } else { Conclusion::Incomplete }
+        if self == Conclusion::Failed { self } else { Conclusion::Incomplete }
     }
 }
 
@@ -185,11 +218,10 @@ impl fmt::Display for Report {
         let Summary { outcomes, events, relists, .. } = &self.summary;
         writeln!(f, "\nrequests    {}, {} errors", outcomes.total(), outcomes.errors())?;
         writeln!(f, "watches     {events} events, {relists} relists")?;
-        write!(f, "outages     {}", self.cluster_outages().count())?;
-        if let Some(longest) = self.cluster_outages().map(Outage::duration).max() {
-            write!(f, ", the longest {:.1} s", longest.as_secs_f64())?;
+        for fault in &self.faults {
+            writeln!(f, "at {:8} {}", clock(fault.at), fault.text)?;
         }
-        writeln!(f)?;
+        self.write_gaps(f)?;
 
         for section in self.sections() {
             writeln!(f, "\n{}", section.title)?;
@@ -237,11 +269,11 @@ mod tests {
 
     #[test]
     fn guarantees_of_pintle_fail_only_pintle() {
-        assert_eq!(report(Product::Pintle, &[Guarantee::Revocation]).conclusion(), Conclusion::Violated);
+        assert_eq!(report(Product::Pintle, &[Guarantee::Revocation]).conclusion(), Conclusion::Failed);
         assert_eq!(report(Product::Kubernetes, &[Guarantee::Revocation]).conclusion(), Conclusion::Passed);
         assert_eq!(
             report(Product::Kubernetes, &[Guarantee::CompleteWatches]).conclusion(),
-            Conclusion::Violated
+            Conclusion::Failed
         );
     }
 
@@ -249,7 +281,7 @@ mod tests {
     fn exact_quotas_fail_only_pintles_own_controllers() {
         let conclusion = |product| report(product, &[Guarantee::ExactQuotas]).conclusion();
 
-        assert_eq!(conclusion(Product::PintleWithControllers), Conclusion::Violated);
+        assert_eq!(conclusion(Product::PintleWithControllers), Conclusion::Failed);
         assert_eq!(conclusion(Product::Pintle), Conclusion::Passed);
         assert_eq!(conclusion(Product::Kubernetes), Conclusion::Passed);
     }
@@ -258,9 +290,11 @@ mod tests {
     fn text_of_the_server_is_escaped_in_the_page() {
         let mut report = report(Product::Pintle, &[Guarantee::CompleteWatches]);
         report.errors.push("<script>".to_owned());
+        report.faults.push(Fault { at: std::time::Duration::ZERO, text: "<script >".to_owned() });
 
         let page = Page(&report).to_string();
         assert_eq!(page.matches("&lt;script&gt;").count(), 2);
+        assert!(page.contains("&lt;script &gt;"));
         assert!(!page.contains("<script"));
     }
 }

@@ -22,6 +22,14 @@ pub(super) fn clock(time: Duration) -> String {
     }
 }
 
+/// A latency or the length of a gap, such as `12 ms` or `3.4 s`.
+pub(super) fn span(duration: Duration) -> String {
+    if duration < Duration::from_secs(1) {
+        return format!("{:.0} ms", duration.as_secs_f64() * 1000.0);
+    }
+    format!("{:.1} s", duration.as_secs_f64())
+}
+
 /// Text of a server must not control the terminal.
 fn printable(text: &str) -> String {
     text.replace(|c: char| c.is_control() && c != '\n', "\u{fffd}")

@@ -2,9 +2,12 @@
 
 use super::proxy::{Fault, Proxy};
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
-use pintle_tests::{Directory, Identity, Protocol, Server, program};
+use pintle_testkit::eventually;
+use pintle_tests::{Directory, Identity, Protocol, Server, program, wait_for_turn};
+use std::io::Write;
 use std::process::Stdio;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::timeout;
 
 fn page(directory: &Directory) -> String {
@@ -71,6 +74,44 @@ fn has_checked_each_kind(report: &str) -> bool {
         let count: usize = before.rsplit([' ', '(']).next().unwrap().parse().unwrap();
         count > 0
     })
+}
+
+#[tokio::test]
+async fn late_events_exceed_their_limit_and_a_reported_fault_is_marked() {
+    wait_for_turn();
+    let directory = Directory::new();
+    let rules = directory.write_flag("--faults", "rules.yaml", "rules: [{fault: watchLag, duration: 2s}]");
+    let server = Server::start_with(Arc::new(Directory::new()), &["--in-memory", &rules]);
+
+    let flags = "--duration=1h --scenarios=quotas --max-event-gap=1s --max-write-gap=4m";
+    let mut command = verify(&directory, &format!("{flags} --json-file=run.json --fault-log=faults"));
+    command.arg("--kubeconfig").arg(server.kubeconfig()).current_dir(directory.path());
+    let printed = directory.path().join("printed");
+    command.stderr(std::fs::File::create(&printed).unwrap()).stdout(Stdio::piped());
+    let child = command.kill_on_drop(true).spawn().unwrap();
+
+    // A line counts only once the load has begun.
+    let mut faults = std::fs::File::create(directory.path().join("faults")).unwrap();
+    eventually!(every = Duration::from_millis(200), {
+        faults.write_all(b"pulled the plug\n").unwrap();
+        std::fs::read_to_string(&printed).unwrap().contains("pulled the plug")
+    })
+    .await;
+    pintle_testkit::process::signal(child.id().unwrap(), "INT");
+    let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
+
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{stdout}");
+    assert!(stdout.contains("guarantees violated, 1 of 2 limits exceeded"), "{stdout}");
+    let run = pintle_meta::value::parse(&std::fs::read(directory.path().join("run.json")).unwrap()).unwrap();
+    let probes = run.items_at(&["probes"]).iter().filter(|probe| probe["exceeded"] == true.into());
+    assert_eq!(Vec::from_iter(probes.map(|probe| probe.text_at(&["operation"]))), ["events"]);
+    assert_eq!(run.text_at(&["result"]), "failed");
+    assert_eq!(run.items_at(&["faults"])[0].text_at(&["text"]), "pulled the plug");
+
+    let page = page(&directory);
+    assert!(page[..page.find("</svg>").unwrap()].contains("pulled the plug"));
+    assert_nothing_is_left(&server).await;
 }
 
 /// Runs the workload through a proxy until the fault has happened, and ends it with Ctrl-C.

@@ -4,11 +4,10 @@
 mod timeline;
 mod violations;
 
+use super::gaps::{self, COLUMNS, LISTED_MIN};
 use super::report::{Conclusion, Finding, Report, Verdict};
-use super::terminal::clock;
-use pintle_guarantees::Outage;
+use super::terminal::{clock, span};
 use std::fmt::{self, Formatter, Write};
-use std::time::Duration;
 
 const STYLE: &str = include_str!("style.css");
 
@@ -30,8 +29,9 @@ impl fmt::Display for Page<'_> {
         head(f, report)?;
         figures(f, report)?;
         timeline::write(f, report)?;
+        longest_gaps(f, report)?;
         guarantees(f, report)?;
-        outages(f, report)?;
+        chronicle(f, report)?;
         violations::write(f, report)?;
         writeln!(f, "</main>\n</html>")
     }
@@ -40,7 +40,7 @@ impl fmt::Display for Page<'_> {
 fn head(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     let class = match report.conclusion() {
         Conclusion::Passed => "good",
-        Conclusion::Violated => "bad",
+        Conclusion::Failed => "bad",
         Conclusion::Incomplete => "unsure",
     };
     writeln!(f, "<p class=note>pintle-chaos verify</p>\n<h1 class={class}>{}</h1>", report.headline())?;
@@ -67,13 +67,12 @@ fn head(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
 
 fn figures(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     let summary = &report.summary;
-    let longest = report.cluster_outages().map(Outage::duration).max();
+    let longest = report.gaps.iter().map(|longest| &longest.gap).max_by_key(|gap| gap.length);
     let figures = [
         (clock(summary.duration), "duration"),
         (summary.outcomes.total().to_string(), "requests"),
         (summary.outcomes.errors().to_string(), "errors"),
-        (report.cluster_outages().count().to_string(), "outages"),
-        (longest.map_or_else(|| "-".to_owned(), span), "longest outage"),
+        (longest.map_or_else(|| "-".to_owned(), gaps::length), "longest gap"),
         (summary.events.to_string(), "watch events"),
         (summary.relists.to_string(), "watch relists"),
     ];
@@ -105,23 +104,36 @@ fn guarantees(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     Ok(())
 }
 
-fn outages(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
-    writeln!(f, "<h2>Outages</h2>")?;
-    if report.summary.outages.is_empty() {
+fn longest_gaps(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
+    writeln!(f, "<h2>Longest gaps</h2>\n<table>\n<tr><th>{}", COLUMNS.join("<th>"))?;
+    for longest in &report.gaps {
+        write!(f, "{}", if longest.is_exceeded() { "<tr class=bad>" } else { "<tr>" })?;
+        longest
+            .cells(report.server_of(longest))
+            .iter()
+            .try_for_each(|cell| write!(f, "<td>{}", Escaped(cell)))?;
+        writeln!(f)?;
+    }
+    writeln!(f, "</table>")
+}
+
+/// The known faults and the longer gaps, in the order of time.
+fn chronicle(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
+    let mut entries: Vec<_> = report.faults.iter().map(|fault| (fault.at, fault.text.clone())).collect();
+    for longest in &report.gaps {
+        let what = format!("gap of {} on {}", longest.series.operation.name(), report.server_of(longest));
+        let gaps = longest.series.gaps_of_at_least(LISTED_MIN);
+        entries.extend(gaps.iter().map(|gap| (gap.begun, format!("{what}: {}", gaps::length(gap)))));
+    }
+    entries.sort();
+
+    writeln!(f, "<h2>Faults, and gaps of at least {}</h2>", span(LISTED_MIN))?;
+    if entries.is_empty() {
         return writeln!(f, "<p>None.</p>");
     }
-
-    writeln!(f, "<table>\n<tr><th>Start<th>No write succeeded on<th>Time to recover<th>Failed writes")?;
-    for outage in &report.summary.outages {
-        // The outages of the only server are those of the cluster.
-        if outage.server.is_some() && report.target.servers.len() == 1 {
-            continue;
-        }
-
-        let length = span(outage.duration());
-        let recovery = if outage.has_recovered { length } else { format!("not recovered after {length}") };
-        let scope = outage.server.map_or_else(|| "any server".to_owned(), |index| format!("server {index}"));
-        writeln!(f, "<tr><td>{}<td>{scope}<td>{recovery}<td>{}", clock(outage.begun), outage.failed_writes)?;
+    writeln!(f, "<table>")?;
+    for (at, text) in entries {
+        writeln!(f, "<tr><td>{}<td>{}", clock(at), Escaped(text))?;
     }
     writeln!(f, "</table>")
 }
@@ -143,12 +155,4 @@ impl<T: fmt::Display> fmt::Display for Escaped<T> {
         }
         Ok(())
     }
-}
-
-/// A latency or the length of an outage, such as `12 ms` or `3.4 s`.
-fn span(duration: Duration) -> String {
-    if duration < Duration::from_secs(1) {
-        return format!("{:.0} ms", duration.as_secs_f64() * 1000.0);
-    }
-    format!("{:.1} s", duration.as_secs_f64())
 }

@@ -1,7 +1,8 @@
 //! Each violation, with the requests that prove it.
 
-use super::{Escaped, span};
+use super::Escaped;
 use crate::verify::report::Report;
+use crate::verify::terminal::span;
 use pintle_guarantees::{Call, Event, Outcome, Recording, Violation};
 use std::fmt::{self, Formatter};
 use std::time::Duration;

@@ -16,6 +16,7 @@ mod error;
 mod history;
 mod metadata;
 mod options;
+mod probes;
 mod report;
 mod scenarios;
 mod violation;
@@ -28,7 +29,8 @@ pub use history::{
 };
 pub use metadata::{name_of, version_of};
 pub use options::{Options, Scenario};
-pub use report::{Outage, Outcomes, Second, Summary};
+pub use probes::{Gap, Operation, Probes, Series};
+pub use report::{Outcomes, Second, Summary};
 pub use scenarios::is_resting;
 pub use violation::{Evidence, Guarantee, Violation};
 pub use workload::{Workload, check, check_against_storage};

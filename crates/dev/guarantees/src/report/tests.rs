@@ -34,46 +34,6 @@ fn recording(calls: Vec<Call>) -> Recording {
     Recording { options, calls, watches: Vec::new() }
 }
 
-fn outage(server: Option<usize>, during: Range<u64>, has_recovered: bool, failed_writes: usize) -> Outage {
-    let begun = Duration::from_millis(during.start);
-    let ended = Duration::from_millis(during.end);
-
-    Outage { server, begun, ended, has_recovered, failed_writes }
-}
-
-#[test]
-fn an_outage_lasts_from_the_first_failure_to_the_next_acknowledgement() {
-    let review = Call {
-        target: "/apis/authorization.k8s.io/v1/subjectaccessreviews".to_owned(),
-        ..write(0, 2100..2110, 201)
-    };
-    let calls = vec![
-        write(0, 0..10, 201),
-        write(0, 1000..1010, 500),
-        write(0, 2000..2010, 409),
-        review,
-        write(0, 2500..3000, 201),
-    ];
-
-    let expected = [outage(None, 1000..3000, true, 1), outage(Some(0), 1000..3000, true, 1)];
-    assert_eq!(Summary::of(&recording(calls)).outages, expected);
-}
-
-#[test]
-fn a_write_that_waits_is_an_outage_and_a_pause_is_none() {
-    let calls = vec![write(0, 0..10, 201), write(0, 5000..5010, 201), write(0, 6000..8000, 201)];
-
-    assert_eq!(Summary::of(&recording(calls)).outages[0], outage(None, 6000..8000, true, 0));
-}
-
-#[test]
-fn a_server_that_hangs_is_no_outage_of_the_cluster() {
-    let mut calls = vec![write(1, 0..2000, 0)];
-    calls.extend((1..20).map(|index| write(0, index * 100..index * 100 + 10, 201)));
-
-    assert_eq!(Summary::of(&recording(calls)).outages, [outage(Some(1), 0..2000, false, 1)]);
-}
-
 #[test]
 fn requests_are_counted_by_outcome_and_second() {
     let calls = vec![

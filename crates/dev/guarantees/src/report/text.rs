@@ -1,6 +1,6 @@
 //! Calls, violations and summaries as plain text.
 
-use super::{Outage, Summary};
+use super::Summary;
 use crate::history::{Call, Recording, Watch};
 use crate::violation::Violation;
 use serde_json::Value;
@@ -99,16 +99,7 @@ impl fmt::Display for Summary {
             outcomes.no_response,
             outcomes.not_sent
         )?;
-        writeln!(formatter, "{watches} watches with {events} events; {relists} had to list again")?;
-
-        let outages: Vec<&Outage> = self.outages.iter().filter(|outage| outage.server.is_none()).collect();
-        write!(formatter, "{} outages of the whole cluster", outages.len())?;
-        if let Some(longest) = outages.iter().map(|outage| outage.duration()).max() {
-            write!(formatter, "; the longest took {longest:.1?}")?;
-        }
-        if outages.iter().any(|outage| !outage.has_recovered) {
-            write!(formatter, "; the last has not ended")?;
-        }
+        write!(formatter, "{watches} watches with {events} events; {relists} had to list again")?;
 
         for evidence in &self.evidence {
             let verdict = if evidence.count == 0 { "NOT CHECKED" } else { "checked" };
