@@ -7,6 +7,7 @@ mod browser;
 mod cluster;
 mod envtest;
 mod failures;
+mod faults;
 mod flags;
 pub(crate) mod load;
 mod starts;

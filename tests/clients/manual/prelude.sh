@@ -77,6 +77,7 @@ dev() {
 # The commands that run until Ctrl-C return once they have started.
 pintle() {
     case $* in
+    'dev '[a-z]*) command pintle "$@" ;;
     dev*) dev "${@:2}" ;;
     # The dots stand for the flags that every server needs.
     'apiserver ... '*) dev -- "${@:3}" ;;

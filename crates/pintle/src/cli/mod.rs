@@ -11,7 +11,7 @@ mod reference;
 mod short_help;
 
 use crate::child;
-use crate::dev::DevArgs;
+use crate::dev::{DevArgs, without_start_flags};
 use crate::envtest::EnvtestArgs;
 use crate::flags::{self, FlagTable, FlagValues};
 use crate::options::kubernetes_version;
@@ -157,7 +157,7 @@ fn of_matches(
     configuration: Configuration,
 ) -> Result<CliCommand, Failure> {
     Ok(match matches.subcommand() {
-        Some(("dev", matches)) => CliCommand::Dev(args(matches)?),
+        Some(("dev", matches)) => CliCommand::Dev(args(without_start_flags(matches)?)?),
         Some(("init", matches)) => CliCommand::Init(Box::new(args(matches)?)),
         Some(("install", matches)) => CliCommand::Install(args(matches)?),
         Some(("kubeconfig", matches)) => CliCommand::Kubeconfig(args(matches)?),

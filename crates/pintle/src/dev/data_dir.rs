@@ -17,7 +17,7 @@ const GITIGNORE_FILE: &str = ".gitignore";
 const STORAGE_DIRECTORY: &str = "storage";
 /// Not `archive`, which a user may have there: `--reset` deletes it.
 const ARCHIVE_DIRECTORY: &str = "storage-archive";
-const CLUSTER_DIRECTORY: &str = "cluster";
+pub(super) const CLUSTER_DIRECTORY: &str = "cluster";
 const COPY_DIRECTORY: &str = "copied-cluster";
 const UNFINISHED_COPY_DIRECTORY: &str = "copied-cluster.unfinished";
 const REMOVED_DIRECTORY: &str = "being-removed";

@@ -53,6 +53,7 @@ pub fn serve_in_process(
         faults: settings.faults,
         copy: Default::default(),
         apiserver_flags: Vec::new(),
+        control: None,
     };
 
     let served = Prepared::new(&args).and_then(|prepared| {

@@ -16,6 +16,8 @@ mod user_flags;
 mod users;
 mod web_page;
 
+pub(crate) use cluster::without_start_flags;
+
 use crate::apiserver;
 use crate::faults;
 use crate::flags::FlagValues;
@@ -57,17 +59,13 @@ Examples:
 
   pintle dev --reset --load config/crd --load config/samples
   helm template ./chart | pintle dev --in-memory --load -
-
   pintle dev --in-memory --kubernetes-version 1.34
-
   pintle dev --audit -- --enable-admission-plugins=AlwaysPullImages
-
   pintle dev --from etcd-snapshot.db --data-dir last-night
-
   pintle dev --in-memory --faults mixed
 
   pintle dev --nodes 3 --apiservers 2
-  kill -9 PID        # any process in the printed table: the others continue
+  pintle dev kill leader        # in another terminal: the others continue
 
 Objects, certificates and kubeconfig stay in --data-dir. --reset starts over.";
 
@@ -77,6 +75,8 @@ const KUBERNETES_SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 /// Time for which the start waits for the roles of the users and the web page.
 const GRANT_TIMEOUT: Duration = Duration::from_secs(20);
 
+const DEFAULT_DATA_DIR: &str = ".pintle";
+
 const LOAD_HELP: &str = "correct the manifests, or start without --load";
 
 /// Context of the single server in the kubeconfig.
@@ -84,9 +84,13 @@ const CONTEXT: &str = "pintle";
 
 /// Flags of `pintle dev`.
 #[derive(Clone, Debug, clap::Args)]
+#[command(
+    disable_help_subcommand = true,
+    override_usage = "pintle dev [OPTIONS] [-- <FLAG>...]\n       pintle dev <COMMAND> [--data-dir <DIR>]"
+)]
 pub(crate) struct DevArgs {
-    /// Path to the directory for objects, certificates and kubeconfig; created if missing
-    #[arg(long, value_name = "DIR", default_value = ".pintle")]
+    /// Path to the directory for objects, certificates and kubeconfig; a start creates it
+    #[arg(long, global = true, value_name = "DIR", default_value = DEFAULT_DATA_DIR)]
     data_dir: PathBuf,
     /// Kubernetes version to serve, such as 1.35 [default: 1.36]
     #[arg(
@@ -148,7 +152,7 @@ pub(crate) struct DevArgs {
     #[arg(long, default_value_t = 6443)]
     port: u16,
     /// IP address to listen on
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", hide_short_help = true)]
     bind_address: IpAddr,
     /// Log level verbosity: up to 2 for operators, 3 to 5 for debugging, 6 and more for traces
     #[arg(short, value_name = "LEVEL", default_value_t = 0, hide_short_help = true)]
@@ -162,6 +166,8 @@ pub(crate) struct DevArgs {
     /// Flags of `pintle apiserver` for each API server; they replace those that `pintle dev` sets
     #[arg(last = true, value_name = "FLAG")]
     apiserver_flags: Vec<String>,
+    #[command(subcommand)]
+    control: Option<cluster::Control>,
 }
 
 /// Name of the variable that selects the version, unless it is empty. That counts as unset, but clap would parse it.
@@ -191,6 +197,10 @@ impl DevArgs {
 /// # Errors
 /// The error that prevented the start, with a hint.
 pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
+    if let Some(command) = &args.control {
+        return cluster::send(command, &args.data_dir, &args.data_dir.join(data_dir::CLUSTER_DIRECTORY));
+    }
+
     umask::restrict();
     let prepared = Prepared::new(args)?;
     // For a cluster, too, because the flags are checked before anything is deleted.

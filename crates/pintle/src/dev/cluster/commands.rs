@@ -1,5 +1,6 @@
 //! Command lines of all processes of the cluster.
 
+use super::network::Network;
 use super::plan::{MemberPorts, Plan};
 use super::process::ProcessSpec;
 use super::second_storage;
@@ -7,6 +8,7 @@ use crate::dev::{Prepared, file_flag};
 use pintle_command::etcd::{self, EtcdServers};
 use pintle_command::failure::Failure;
 use pintle_command::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, make_directory};
+use pintle_storage::dial::MemberTls;
 use pintle_storage::etcd::Etcd;
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
@@ -64,12 +66,24 @@ impl StorageCredentials {
     /// # Errors
     /// If a certificate can't be read.
     pub(super) fn connect(&self, members: &[MemberPorts]) -> Result<Etcd, Failure> {
-        let servers = EtcdServers {
+        etcd::client(&self.servers(members), STORAGE_PREFIX)
+    }
+
+    /// TLS of a client of single members.
+    ///
+    /// # Errors
+    /// If a certificate can't be read.
+    pub(super) fn tls(&self) -> Result<MemberTls, Failure> {
+        let loaded = MemberTls::load(self.servers(&[]).tls_files());
+        loaded.map_err(|error| Failure::with_help(error, "restart: missing files are generated"))
+    }
+
+    fn servers(&self, members: &[MemberPorts]) -> EtcdServers {
+        EtcdServers {
             servers: endpoints(members),
             ca: Some(self.authority.clone()),
             certificate: Some((self.client.certificate.clone(), self.client.key.clone())),
-        };
-        etcd::client(&servers, STORAGE_PREFIX)
+        }
     }
 }
 
@@ -82,10 +96,17 @@ pub(super) fn storage(
     plan: &Plan,
     credentials: &StorageCredentials,
     verbosity: u8,
+    network: &mut Network,
 ) -> Result<Vec<ProcessSpec>, Failure> {
-    let main = cluster_specs(directory, &plan.members, member_name, credentials, verbosity)?;
-    let second =
-        cluster_specs(directory, &plan.second_members, second_storage::member_name, credentials, verbosity)?;
+    let main = cluster_specs(directory, &plan.members, member_name, credentials, verbosity, network)?;
+    let second = cluster_specs(
+        directory,
+        &plan.second_members,
+        second_storage::member_name,
+        credentials,
+        verbosity,
+        network,
+    )?;
     Ok([main, second].concat())
 }
 
@@ -96,6 +117,7 @@ fn cluster_specs(
     member_name: fn(usize) -> String,
     credentials: &StorageCredentials,
     verbosity: u8,
+    network: &mut Network,
 ) -> Result<Vec<ProcessSpec>, Failure> {
     let peers: Vec<String> = members
         .iter()
@@ -107,6 +129,14 @@ fn cluster_specs(
         let client = format!("https://127.0.0.1:{}", member.client);
         let peer = format!("https://127.0.0.1:{}", member.peer);
         let name = member_name(index);
+
+        // The members store each other's own URLs, so the relays may have other ports at each start.
+        let mut moved = Vec::new();
+        for (other, ports) in members.iter().enumerate().filter(|(other, _)| *other != index) {
+            let relay = network.link(&name, &member_name(other), ports.peer)?;
+            moved.push(format!("https://127.0.0.1:{}={relay}", ports.peer));
+        }
+
         let words = vec![
             "storage".to_owned(),
             format!("--name={name}"),
@@ -116,6 +146,7 @@ fn cluster_specs(
             format!("--listen-peer-urls={peer}"),
             format!("--initial-advertise-peer-urls={peer}"),
             format!("--initial-cluster={}", peers.join(",")),
+            format!("--moved-peer-urls={}", moved.join(",")),
             format!("--initial-cluster-token={TOKEN}"),
             file_flag("cert-file", &credentials.member.certificate)?,
             file_flag("key-file", &credentials.member.key)?,
@@ -141,12 +172,22 @@ pub(super) fn apiservers(
     directory: &Path,
     plan: &Plan,
     storage: &StorageCredentials,
+    network: &mut Network,
 ) -> Result<Vec<ProcessSpec>, Failure> {
     let spec = |(index, port): (usize, &u16)| {
         let name = apiserver_name(index);
-        let mut arguments =
-            vec!["apiserver".to_owned(), format!("--etcd-servers={}", endpoints(&plan.members).join(","))];
-        arguments.extend(second_storage::flag(plan));
+        let mut links = |members: &[MemberPorts], member_name: fn(usize) -> String| {
+            let link = |(index, member): (usize, &MemberPorts)| {
+                network.link(&name, &member_name(index), member.client)
+            };
+            members.iter().enumerate().map(link).collect::<Result<Vec<_>, _>>()
+        };
+
+        let mut arguments = vec![
+            "apiserver".to_owned(),
+            format!("--etcd-servers={}", links(&plan.members, member_name)?.join(",")),
+        ];
+        arguments.extend(second_storage::flag(&links(&plan.second_members, second_storage::member_name)?));
         arguments.push(file_flag("etcd-cafile", &storage.authority)?);
         arguments.push(file_flag("etcd-certfile", &storage.client.certificate)?);
         arguments.push(file_flag("etcd-keyfile", &storage.client.key)?);

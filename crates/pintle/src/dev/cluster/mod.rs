@@ -1,24 +1,35 @@
 //! `pintle dev --nodes 3 --apiservers 2`: a cluster of processes on one machine, to try out failures.
 //!
 //! ```text
-//! plan (stored ports) --commands--> supervise: one task per process --events--> run: the terminal
+//! plan (stored ports) --commands--> supervise: one task per process --events--> the terminal
+//!                                                                           '---> rows <-- faults <-- control
+//!                                            network: one relay per link <-------'
 //! ```
 //! A process that ends unexpectedly is restarted after a few seconds. All processes end with this one, even if it is
 //! killed.
 
 mod commands;
+mod control;
+mod faults;
+mod network;
 mod plan;
 mod process;
+mod relay;
+mod roles;
 mod second_storage;
 mod table;
 
+pub(super) use control::send;
+pub(crate) use control::{Control, without_start_flags};
 pub(super) use plan::PLAN_FILE;
 
 use super::data_dir::in_use_failure;
 use super::greeting::{self, quoted};
-use super::{DevArgs, Prepared, archive, reachable};
+use super::{DEFAULT_DATA_DIR, DevArgs, Prepared, archive, reachable};
 use crate::server;
 use commands::StorageCredentials;
+use faults::Faults;
+use network::Network;
 use pintle_command::clock;
 use pintle_command::errln;
 use pintle_command::failure::Failure;
@@ -33,9 +44,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use table::{Row, Table};
+use table::{Kind, Row, State, Table};
 use time::OffsetDateTime;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -66,10 +77,15 @@ pub(super) fn run(
     runtime::block_on_multi_thread(async {
         let mut signals = Signals::new()?;
         let mut processes = Processes::default();
+        let rows = watch::Sender::new(setup.rows());
+        // It outlives the processes, which need each other while they stop.
+        let mut network = Network::new(rows.subscribe());
         let outcome = tokio::select! {
-            outcome = setup.run(prepared, version, &mut processes) => outcome,
+            outcome = setup.run(prepared, version, &rows, &mut network, &mut processes) => outcome,
             () = signals.next() => Ok(()),
         };
+
+        rows.send_modify(|rows| rows.iter_mut().for_each(|row| row.fault = None));
         processes.stop(&mut signals).await;
         outcome
     })
@@ -95,7 +111,7 @@ struct Setup<'a> {
 }
 
 impl Setup<'_> {
-    /// Starts all processes, and then prints their events until it is dropped.
+    /// Starts all processes, and then prints their events and executes commands until it is dropped.
     ///
     /// # Errors
     /// The error that prevented the start.
@@ -103,21 +119,27 @@ impl Setup<'_> {
         &self,
         prepared: &Prepared<'_>,
         version: KubernetesVersion,
+        rows: &watch::Sender<Vec<Row>>,
+        network: &mut Network,
         processes: &mut Processes,
     ) -> Result<(), Failure> {
-        let members = commands::storage(&self.home, &self.plan, &self.storage, self.args.v)?;
-        let apiservers = commands::apiservers(prepared, &self.home, &self.plan, &self.storage)?;
+        wait_for_previous_processes(&self.home, &self.plan, self.args.port).await?;
+        let listener = control::listen(&self.home)?;
+        let faults = Faults::new(&self.home, rows, self.storage.tls()?)?;
+
+        let members = commands::storage(&self.home, &self.plan, &self.storage, self.args.v, network)?;
+        let apiservers = commands::apiservers(prepared, &self.home, &self.plan, &self.storage, network)?;
         let first_apiserver = members.len();
         let count = members.len() + apiservers.len();
 
         let (sender, events) = mpsc::channel(EVENTS);
         let mut terminal = Terminal {
             logs: members.iter().chain(&apiservers).map(|spec| spec.log.clone()).collect(),
-            table: Table { rows: self.rows(&members, &apiservers), version },
+            rows,
+            faults: &faults,
             events,
         };
 
-        wait_for_previous_processes(&self.home, &self.plan, self.args.port).await?;
         errln!("starting the storage members");
         processes.storage.start(members, 0, &sender);
         terminal.until_all_serve(0..first_apiserver).await?;
@@ -136,26 +158,35 @@ impl Setup<'_> {
 
         let kubeconfig = prepared.complete(&self.contexts()).await?;
         let details = prepared.greeting_details(&commands::audit_log(&self.home, "apiserver-*"));
-        greeting::print(&terminal.table.greeting(&kubeconfig, &details, &self.home, &self.control()));
-        terminal.print_events().await;
-        Ok(())
+        let table = Table { rows: rows.borrow().clone(), version, data_dir_flag: self.data_dir_flag() };
+        greeting::print(&table.greeting(&kubeconfig, &details, &self.home, &self.control()));
+
+        tokio::select! {
+            () = terminal.print_events() => Ok(()),
+            failure = control::serve(listener, async |command| faults.execute(command).await) => Err(failure),
+            failure = network.failure() => Err(failure),
+        }
     }
 
-    fn rows(&self, members: &[ProcessSpec], apiservers: &[ProcessSpec]) -> Vec<Row> {
-        let member = |(spec, member): (&ProcessSpec, &plan::MemberPorts)| Row {
-            name: spec.name.clone(),
-            pid: 0,
-            address: format!("https://127.0.0.1:{}", member.client),
-            directory: Some(self.home.join(&spec.name)),
+    /// In the order of the commands of the processes.
+    fn rows(&self) -> Vec<Row> {
+        let members = |kind, members: &[plan::MemberPorts], name: fn(usize) -> String| -> Vec<Row> {
+            let row = |(index, url)| Row::new(name(index), kind, url, Some(self.home.join(name(index))));
+            commands::endpoints(members).into_iter().enumerate().map(row).collect()
         };
-        let apiserver = |(spec, port): (&ProcessSpec, &u16)| Row {
-            name: spec.name.clone(),
-            pid: 0,
-            address: format!("https://{}", self.address(*port)),
-            directory: None,
-        };
-        let members = members.iter().zip(self.plan.all_members()).map(member);
-        members.chain(apiservers.iter().zip(&self.plan.apiservers).map(apiserver)).collect()
+        let apiserver = |(name, address)| Row::new(name, Kind::ApiServer, format!("https://{address}"), None);
+
+        let mut rows = members(Kind::Member, &self.plan.members, commands::member_name);
+        rows.extend(members(Kind::SecondMember, &self.plan.second_members, second_storage::member_name));
+        rows.extend(self.contexts().into_iter().map(apiserver));
+        rows
+    }
+
+    fn data_dir_flag(&self) -> String {
+        if self.args.data_dir == Path::new(DEFAULT_DATA_DIR) {
+            return String::new();
+        }
+        format!(" --data-dir={}", quoted(&self.args.data_dir.display().to_string()))
     }
 
     /// Address of an API server, as seen from this machine.
@@ -234,14 +265,15 @@ impl ProcessGroup {
     }
 }
 
-/// Output about the processes.
-struct Terminal {
+/// Output about the processes, whose events it also enters in their rows.
+struct Terminal<'a> {
     logs: Vec<PathBuf>,
-    table: Table,
+    rows: &'a watch::Sender<Vec<Row>>,
+    faults: &'a Faults<'a>,
     events: mpsc::Receiver<(usize, Event)>,
 }
 
-impl Terminal {
+impl Terminal<'_> {
     /// Waits until the processes in this range are ready.
     ///
     /// # Errors
@@ -250,16 +282,17 @@ impl Terminal {
         let mut waiting: Vec<usize> = indexes.collect();
         while !waiting.is_empty() {
             let Some((index, event)) = self.events.recv().await else { return Ok(()) };
+            let row = self.enter(index, &event);
+            let name = &row.name;
             match event {
                 // Printed to standard error, because the first line of standard output must be the export command.
-                event if !waiting.contains(&index) => errln!("{}", self.line(index, event)),
-                Event::Started(pid) => self.table.rows[index].pid = pid,
+                event if !waiting.contains(&index) => errln!("{}", self.report(&row, event)),
+                Event::Started(_) => {}
                 Event::Ready(after) => {
                     waiting.retain(|waiting| *waiting != index);
-                    errln!("  {} is ready after {}", self.table.rows[index].name, seconds(after));
+                    errln!("  {name} is ready after {}", seconds(after));
                 }
                 Event::Ended { how, .. } => {
-                    let name = &self.table.rows[index].name;
                     let output = last_lines(&self.logs[index]);
                     let log = self.logs[index].display();
                     let text = format!("{name} can't start: {how}\n{output}help: its log is {log}");
@@ -273,24 +306,37 @@ impl Terminal {
     /// Prints events until the channel is closed.
     async fn print_events(&mut self) {
         while let Some((index, event)) = self.events.recv().await {
-            greeting::print(&format!("{}\n", self.line(index, event)));
+            let row = self.enter(index, &event);
+            greeting::print(&format!("{}\n", self.report(&row, event)));
         }
     }
 
-    /// Formats an event of a process that has been ready before.
-    fn line(&mut self, index: usize, event: Event) -> String {
-        let row = &mut self.table.rows[index];
-        let name = &row.name;
+    /// Updates the row of a process, and returns it as it was before.
+    fn enter(&self, index: usize, event: &Event) -> Row {
+        let before = self.rows.borrow()[index].clone();
+        self.rows.send_modify(|rows| match (event, &mut rows[index]) {
+            (Event::Started(pid), row) => (row.pid, row.state) = (*pid, State::Starting),
+            (Event::Ready(_), row) => row.state = State::Ready,
+            (Event::Ended { .. }, row) => row.end(),
+        });
+        before
+    }
+
+    /// Formats an event of a process that has been ready before. Its end and its return go to the log of faults.
+    fn report(&self, before: &Row, event: Event) -> String {
+        let Row { name, pid, .. } = before;
         match event {
-            Event::Started(pid) => {
-                row.pid = pid;
-                format!("{name} was restarted with PID {pid}")
+            Event::Started(pid) => format!("{name} was restarted with PID {pid}"),
+            Event::Ready(after) => {
+                self.faults.record(&format!("{name} is ready again"));
+                format!("{name} is ready again, {} after its end", seconds(after))
             }
-            Event::Ready(after) => format!("{name} is ready again, {} after its end", seconds(after)),
             Event::Ended { how, again } => {
-                let pid = row.pid;
-                let again = seconds(again);
-                format!("{name} (PID {pid}) ended: {how}; it will be restarted in {again}")
+                // `pintle dev kill` has recorded its own fault.
+                if before.state != State::Ended {
+                    self.faults.record(&format!("{name} ended: {how}"));
+                }
+                format!("{name} (PID {pid}) ended: {how}; it will be restarted in {}", seconds(again))
             }
         }
     }

@@ -3,6 +3,7 @@
 use crate::child;
 use crate::storage::config::is_variable;
 use pintle_retry::Backoff;
+use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -101,6 +102,15 @@ pub(super) async fn supervise(
     }
 }
 
+/// Sends a signal to a child process.
+///
+/// # Errors
+/// If it does not exist.
+pub(super) fn signal(id: u32, signal: Signal) -> io::Result<()> {
+    let pid = i32::try_from(id).ok().and_then(Pid::from_raw).ok_or(io::ErrorKind::InvalidInput)?;
+    Ok(kill_process(pid, signal)?)
+}
+
 /// Last lines of a log, indented, for error messages.
 pub(super) fn last_lines(log: &Path) -> String {
     let Ok(text) = fs::read(log) else { return String::new() };
@@ -142,6 +152,10 @@ impl ChildProcess {
     /// Shuts the process down, or kills it after a timeout.
     async fn end(mut self, name: &str) {
         drop(self.stdin);
+        // A paused process would not notice that.
+        if let Err(error) = signal(self.id, Signal::CONT) {
+            tracing::warn!(name, %error, "resuming the child process failed");
+        }
         match timeout(END_MAX, self.child.wait()).await {
             Ok(Ok(status)) if status.success() => {}
             Ok(ended) => {

@@ -1,6 +1,6 @@
 //! `--second-storage`: a storage cluster for Events and Leases.
 
-use super::commands::{STORAGE_PREFIX, StorageCredentials, endpoints};
+use super::commands::{STORAGE_PREFIX, StorageCredentials};
 use super::plan::Plan;
 use pintle_catalog::storage_keys::OverriddenResource;
 use pintle_command::errln;
@@ -14,14 +14,10 @@ pub(super) fn member_name(index: usize) -> String {
     format!("second-storage-{}", index + 1)
 }
 
-/// Flag of the API servers; `None` without a second storage cluster.
-pub(super) fn flag(plan: &Plan) -> Option<String> {
-    if plan.second_members.is_empty() {
-        return None;
-    }
-    let servers = endpoints(&plan.second_members).join(";");
-    let entries = RESOURCES.map(|resource| format!("{resource}#{servers}"));
-    Some(format!("--etcd-servers-overrides={}", entries.join(",")))
+/// Flag of an API server that reaches the members at these URLs; `None` without a second storage cluster.
+pub(super) fn flag(urls: &[String]) -> Option<String> {
+    let entries = RESOURCES.map(|resource| format!("{resource}#{}", urls.join(";")));
+    (!urls.is_empty()).then(|| format!("--etcd-servers-overrides={}", entries.join(",")))
 }
 
 /// Moves the objects of earlier starts without a second storage cluster there. No API server may run.

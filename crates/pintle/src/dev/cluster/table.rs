@@ -1,30 +1,126 @@
-//! Table of all processes, with example commands.
+//! The processes with their states, and their tables: one for the greeting, and one for `pintle dev status`.
 
 use crate::dev::greeting::{BUILD_NOTICE, quoted};
+use pintle_command::terminal::columns;
 use pintle_meta::KubernetesVersion;
-use std::fmt::Write;
+use std::fmt::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// Processes, storage members first.
+/// One process. Storage members come first, in the order of the plan.
+#[derive(Clone, Debug)]
+pub(super) struct Row {
+    /// Name, and context in the kubeconfig if it is an API server.
+    pub(super) name: String,
+    pub(super) kind: Kind,
+    /// ID of its latest process.
+    pub(super) pid: u32,
+    /// URL for clients.
+    pub(super) address: String,
+    /// Data directory; `None` for an API server.
+    pub(super) directory: Option<PathBuf>,
+    pub(super) state: State,
+    /// With the role that it had when the fault began.
+    pub(super) fault: Option<(Fault, Option<Role>)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Member,
+    /// Of the second storage cluster.
+    SecondMember,
+    ApiServer,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Starting,
+    Ready,
+    /// No process runs, until the next start.
+    Ended,
+}
+
+/// A fault that lasts until `pintle dev resume`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    Paused,
+    Cut,
+}
+
+/// What a healthy process does now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Leader,
+    Follower,
+    ApiServer,
+}
+
+impl Row {
+    /// A process that has not been started.
+    pub(super) fn new(name: String, kind: Kind, address: String, directory: Option<PathBuf>) -> Row {
+        Row { name, kind, pid: 0, address, directory, state: State::Ended, fault: None }
+    }
+
+    /// A pause ends with its process. A cut also holds for the next one.
+    pub(super) fn end(&mut self) {
+        self.state = State::Ended;
+        self.fault.take_if(|(fault, _)| *fault == Fault::Paused);
+    }
+}
+
+impl Role {
+    /// The role with this name in commands.
+    pub(super) fn named(name: &str) -> Option<Role> {
+        [Role::Leader, Role::Follower, Role::ApiServer].into_iter().find(|role| role.to_string() == name)
+    }
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Role::Leader => "leader",
+            Role::Follower => "follower",
+            Role::ApiServer => "apiserver",
+        })
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Fault::Paused => "paused",
+            Fault::Cut => "cut off",
+        })
+    }
+}
+
+/// Output of `pintle dev status`. `roles` has one entry for each row.
+pub(super) fn status(rows: &[Row], roles: &[Option<Role>]) -> String {
+    let cells = |(row, role): (&Row, &Option<Role>)| {
+        let state = match (row.state, row.fault) {
+            (State::Ended, _) => "restarting".to_owned(),
+            (_, Some((fault, _))) => fault.to_string(),
+            (State::Starting, None) => "starting".to_owned(),
+            (State::Ready, None) => "running".to_owned(),
+        };
+        let role = role.map_or_else(|| "-".to_owned(), |role| role.to_string());
+        let pid = if row.state == State::Ended { "-".to_owned() } else { row.pid.to_string() };
+        vec![row.name.clone(), role, state, pid, row.address.clone()]
+    };
+
+    let mut table = vec![["NAME", "ROLE", "STATE", "PID", "ADDRESS"].map(str::to_owned).to_vec()];
+    table.extend(rows.iter().zip(roles).map(cells));
+    columns(&table).join("\n") + "\n"
+}
+
+/// The processes of a cluster that has become ready.
 #[derive(Debug)]
 pub(super) struct Table {
     /// One row per process.
     pub(super) rows: Vec<Row>,
     /// Kubernetes version of the API servers.
     pub(super) version: KubernetesVersion,
-}
-
-/// One process.
-#[derive(Debug)]
-pub(super) struct Row {
-    /// Name, and context in the kubeconfig if it is an API server.
-    pub(super) name: String,
-    /// Process ID.
-    pub(super) pid: u32,
-    /// URL for clients.
-    pub(super) address: String,
-    /// Data directory; `None` for an API server.
-    pub(super) directory: Option<PathBuf>,
+    /// The flag `--data-dir` after a space; empty if it has its default.
+    pub(super) data_dir_flag: String,
 }
 
 impl Table {
@@ -35,9 +131,6 @@ impl Table {
         let is_member = |row: &&Row| row.directory.is_some();
         let members = self.rows.iter().filter(is_member).count();
         let last = self.rows.last().map_or("", |row| row.name.as_str());
-        // The last one, because the first one is usually killed next.
-        let member = self.rows.iter().rfind(is_member).map_or(0, |row| row.pid);
-        let apiserver = self.rows.iter().find(|row| row.directory.is_none()).map_or(0, |row| row.pid);
 
         format!(
             "\
@@ -51,9 +144,10 @@ Paste the line with `export` into another terminal, then try:
   kubectl create configmap hello --from-literal=greeting=hi
   kubectl --context={last} get configmap hello --output=yaml
   kubectl get configmaps --watch      # leave it running
-  kill -STOP {member:<16}         # pauses a storage member; kill -CONT resumes it
-  kill -9 {member:<19}         # a storage member: with three of them the others continue
-  kill -9 {apiserver:<19}         # an API server: use another context in the meantime
+  pintle dev status{data_dir}               # shows which storage member leads
+  pintle dev kill leader{data_dir}          # or follower, apiserver, or a name from the table
+  pintle dev pause follower{data_dir}       # `cut` cuts it off from the members instead
+  pintle dev resume{data_dir}
   pintle ctl {control} \\
     endpoint status --write-out=table
 
@@ -61,6 +155,7 @@ Paste the line with `export` into another terminal, then try:
 Killed processes are restarted after 3 seconds. Logs are in {logs}.
 Objects are stored in {home}. Press Ctrl-C to stop all processes.
 {notice}",
+            data_dir = self.data_dir_flag,
             notice = BUILD_NOTICE,
             kubeconfig = quoted(&kubeconfig.display().to_string()),
             version = self.version.release(),
@@ -99,22 +194,21 @@ mod tests {
 
     #[test]
     fn message_lists_processes_and_examples() {
-        let row = |name: &str, pid, directory: Option<&str>| Row {
-            name: name.to_owned(),
-            pid,
-            address: format!("https://127.0.0.1:{pid}"),
-            directory: directory.map(PathBuf::from),
+        let row = |name: &str, pid, directory: Option<&str>| {
+            let kind = if directory.is_some() { Kind::Member } else { Kind::ApiServer };
+            let address = format!("https://127.0.0.1:{pid}");
+            Row { pid, ..Row::new(name.to_owned(), kind, address, directory.map(PathBuf::from)) }
         };
         let rows = vec![row("storage-1", 101, Some("/d/cluster/storage-1")), row("apiserver-1", 6443, None)];
-        let table = Table { rows, version: KubernetesVersion::DEFAULT };
+        let table =
+            Table { rows, version: KubernetesVersion::DEFAULT, data_dir_flag: " --data-dir=/d".to_owned() };
         let text = table.greeting(Path::new("/d/kubeconfig"), "", Path::new("/d/cluster"), "--x");
         assert_eq!(text.lines().next(), Some("export KUBECONFIG=/d/kubeconfig"));
         for expected in [
             "is served by 1 API server on 1 storage member,",
             "\n  storage-1    101      https://127.0.0.1:101   /d/cluster/storage-1\n",
             "\n  apiserver-1  6443     https://127.0.0.1:6443  -\n",
-            "\n  kill -9 101 ",
-            "\n  kill -9 6443 ",
+            "\n  pintle dev kill leader --data-dir=/d ",
             "--context=apiserver-1 ",
         ] {
             assert!(text.contains(expected), "{expected:?} is not in\n{text}");
