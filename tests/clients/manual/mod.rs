@@ -12,7 +12,7 @@ use pintle_launcher::free_address;
 use pintle_meta::Value;
 use pintle_skip::repository;
 use pintle_tests::manual::{self, Step};
-use pintle_tests::{Directory, Kubectl, program, skip, wait_for_turn};
+use pintle_tests::{Directory, Kubectl, pintle_chaos, program, skip, wait_for_turn};
 use regex::Regex;
 use shell::Shell;
 use std::fs;
@@ -34,7 +34,7 @@ page_tests!(programs: opentofu storage_migrator traefik);
 page_tests!(pages:
     readme development_server testing_operators api_faults cluster_copy
     admission audit authentication authorization encryption revocation
-    archive backup disk_damage etcd_migration flow_control high_availability history history_on_kube_apiserver
+    archive backup chaos_testing disk_damage etcd_migration flow_control high_availability history history_on_kube_apiserver
     logs_and_traces monitoring storage storage_cluster top_and_trace troubleshooting
 );
 
@@ -58,6 +58,9 @@ async fn follow(name: &str) {
     let page = localize(&fs::read_to_string(repository().join(settings.text_at(&["page"]))).unwrap());
 
     let mut shell = Shell::start(&home).await;
+    if page.contains("pintle-chaos verify --") {
+        std::os::unix::fs::symlink(pintle_chaos(), home.path().join("bin/pintle-chaos")).unwrap();
+    }
     run(&mut shell, &silent(". tests/clients/manual/prelude.sh")).await;
     for (condition, advice) in entries(settings, "needs") {
         if shell.run(condition).await.status != 0 {

@@ -145,6 +145,26 @@ backup:
     - founder c 3 --initial-cluster-state existing $token && retry pintle ctl member promote "$(member_id 3)"
     - stop storage-a
 
+chaos_testing:
+  page: docs/operations/chaos-testing.md
+  # The runs are short, and no limit depends on the speed of the machine.
+  replace:
+    sleep 10: sleep 1
+    --duration 20s: --duration 3s --scenarios objects --request-timeout 1m
+    --duration 10m: --duration 1s --scenarios objects --request-timeout 1m
+    gap 2s: gap 4m
+    https://127.0.0.1:6443: $(server 1)
+    https://127.0.0.1:6444: $(server 2)
+    https://10.0.0.1:6443: $(server 1)
+    https://10.0.0.2:6443: $(server 2)
+    admin.conf: .pintle/kubeconfig
+  setup: ['server() { kubectl config view --minify --context "apiserver-$1" -o jsonpath={..server}; }']
+  before:
+    pintle dev status: [retry grep "is ready again" .pintle/cluster/faults.log]
+    --fault-log: [retry grep "apiserver-2 is ready again" .pintle/cluster/faults.log]
+  skip: {pintle-chaos control-plane: "`cargo verify` runs it"}
+  check: [grep longestGap run.json]
+
 disk_damage:
   page: docs/operations/disk-damage.md
   setup: [mkdir -p /var/lib, pintle dev --data-dir /var/lib/pintle, stop dev]
