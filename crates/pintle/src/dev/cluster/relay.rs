@@ -20,6 +20,8 @@ use tokio::time::sleep;
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// Most bytes that are forwarded at once.
 const BUFFER_BYTES: usize = 64 << 10;
+/// Attempts to bind a port that was just closed.
+const BIND_ATTEMPTS: usize = 500;
 const BACKLOG: u32 = 1024;
 
 /// A port that leads to another one.
@@ -86,7 +88,7 @@ impl Relay {
 
             // The port closes before the connection, so that the client's next attempt is refused.
             drop(listener);
-            socket = bind(address)?;
+            socket = bind_again(address).await?;
             drop(last);
         }
     }
@@ -142,6 +144,17 @@ async fn accept(listener: &TcpListener) -> TcpStream {
     }
 }
 
+/// A child that is just being started has a copy of the closed listener, until it executes its program.
+async fn bind_again(address: SocketAddr) -> io::Result<TcpSocket> {
+    for _ in 1..BIND_ATTEMPTS {
+        match bind(address) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => sleep(RETRY_INTERVAL).await,
+            bound => return bound,
+        }
+    }
+    bind(address)
+}
+
 fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     // Earlier connections of the port may still exist.
@@ -187,7 +200,7 @@ mod tests {
         assert_eq!(server.read_u8().await.unwrap(), 2);
 
         drop((target, server));
-        let target = bind(target_address).unwrap();
+        let target = bind_again(target_address).await.unwrap();
         assert!(client.read_u8().await.is_err());
         assert_eq!(TcpStream::connect(address).await.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
 
