@@ -123,10 +123,12 @@ impl Prober {
     }
 
     async fn run(self) -> Result<Infallible, Error> {
-        let collection = self.create_objects().await?;
+        let (collection, version) = self.create_objects().await?;
         let servers = 0..self.client().servers();
-        let mut tasks: JoinSet<()> =
-            servers.clone().map(|server| self.clone().watch(server, collection.clone())).collect();
+        let mut tasks: JoinSet<()> = servers
+            .clone()
+            .map(|server| self.clone().watch(server, collection.clone(), version.clone()))
+            .collect();
 
         // A round that this process has missed says nothing about the cluster.
         let mut schedule = interval(self.interval);
@@ -165,8 +167,8 @@ impl Prober {
         }
     }
 
-    /// Returns the path of their collection.
-    async fn create_objects(&self) -> Result<String, Error> {
+    /// Returns the path of their collection, and its resourceVersion.
+    async fn create_objects(&self) -> Result<(String, String), Error> {
         let mut client = self.client();
         let collection =
             format!("/api/v1/namespaces/{}/configmaps", client.create_namespace("probes").await?);
@@ -178,7 +180,9 @@ impl Prober {
                 .create(&collection, json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}))
                 .await?;
         }
-        Ok(collection)
+
+        let list = client.require(selecting(&collection, READ), &[]).await?.response();
+        Ok((collection, list["metadata"]["resourceVersion"].as_str().unwrap_or_default().to_owned()))
     }
 
     async fn send(self, server: usize, operation: Operation, round: usize, request: Request) {
@@ -188,9 +192,8 @@ impl Prober {
     }
 
     /// Resumes from the last resourceVersion, and after an error from the current state, as an informer does.
-    async fn watch(self, server: usize, collection: String) {
+    async fn watch(self, server: usize, collection: String, mut version: String) {
         let mut client = self.client();
-        let mut version = String::new();
         loop {
             let request = selecting(&collection, WRITTEN).with_parameter("watch", "true");
             let request = request.with_parameter("resourceVersion", &version).to_server(server);
