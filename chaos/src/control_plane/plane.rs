@@ -39,7 +39,6 @@ pub(super) struct ControlPlane {
     pub(super) relay: Relay,
     pub(super) nemesis: Nemesis,
     pub(super) has_small_disks: bool,
-    pub(super) balances_connections: bool,
     probes: JoinSet<()>,
 }
 
@@ -59,7 +58,6 @@ impl ControlPlane {
             cluster,
             nemesis,
             has_small_disks: args.small_disks,
-            balances_connections: args.balances_connections(),
             probes: JoinSet::new(),
         };
 
@@ -93,7 +91,7 @@ impl ControlPlane {
         let storage = if index == 0 { &self.relay.addresses } else { members };
         process.arguments = server.arguments(cluster, args);
         process.arguments.extend(storage_flags(cluster, storage));
-        process.arguments.extend(second_storage::flag(&self.second));
+        process.arguments.extend(second_storage::flag(&self.second, cluster));
 
         self.servers.push(server);
         self.processes.push(process);
