@@ -32,12 +32,9 @@ async fn server_reports_the_chosen_version() {
 }
 
 #[tokio::test]
-async fn version_that_can_not_be_served_starts_with_a_warning() {
-    let server = Apiserver::in_memory(&["--emulated-version=1.31"]).await;
-
-    assert_eq!(server.get("/version").await.json().text_at(&["minor"]), "36");
-    assert!(server.log().contains("--emulated-version has no effect"), "{}", server.log());
-    server.stop().await;
+async fn version_that_can_not_be_served_stops_the_start() {
+    let ended = Apiserver::run(&["--embedded-storage=memory", "--emulated-version=1.31"]).await;
+    ended.assert_failure("--emulated-version: \"1.31\" can't be emulated");
 }
 
 #[tokio::test]

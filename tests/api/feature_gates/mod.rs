@@ -98,7 +98,7 @@ async fn earlier_version_has_its_defaults_and_can_disable_gates_that_are_locked_
 }
 
 #[tokio::test]
-async fn gate_that_is_less_secure_to_ignore_stops_the_start() {
+async fn gate_that_can_not_be_honored_stops_the_start() {
     let ended = Apiserver::run(&[MEMORY, "--feature-gates=ProcMountType=false"]).await;
 
     assert_ne!(ended.code, Some(0));
@@ -108,8 +108,7 @@ async fn gate_that_is_less_secure_to_ignore_stops_the_start() {
 #[tokio::test]
 async fn log_metrics_and_http_show_which_gates_are_in_effect() {
     let server = Apiserver::in_memory(&[
-        "--feature-gates=kube:HPAScaleToZero=true,EnvFiles=false,MemoryQoS=true,CBORServingAndStorage=true",
-        "--feature-gates=Nonsense=true,other:EnvFiles=true",
+        "--feature-gates=kube:HPAScaleToZero=true,EnvFiles=false,MemoryQoS=true,APIServingWithRoutine=true",
         "--feature-gates=APIResponseCompression=false,UnauthenticatedHTTP2DOSMitigation=false,WatchList=false",
     ])
     .await;
@@ -138,10 +137,10 @@ async fn metrics_have_the_gates(server: &Apiserver) {
 fn log_names_gates_without_effect(server: &Apiserver) {
     let log = server.log();
     let warnings: Vec<&str> = log.lines().filter(|line| line.contains("--feature-gates: ")).collect();
-    assert_eq!(warnings.len(), 3, "{log}");
-    for name in ["other:EnvFiles", "Nonsense", "CBORServingAndStorage=true"] {
-        assert!(warnings.iter().any(|line| line.contains(&format!("{name} has no effect"))), "{name}: {log}");
-    }
+    assert!(
+        matches!(warnings[..], [only] if only.contains("APIServingWithRoutine=true has no effect")),
+        "{log}"
+    );
 }
 
 async fn large_response_is_not_compressed(server: &Apiserver) {

@@ -1,12 +1,15 @@
 //! From the settings of `--feature-gates` to the gates that a server runs with.
 //!
-//! As in kube-apiserver, an unknown gate, a changed locked gate and a disabled dependency are errors. So is a gate that is
-//! set by name to a state that this server does not implement.
+//! As in kube-apiserver, an unknown gate and a changed locked gate are errors. So is a gate that is set by name to a state
+//! that this server does not implement, or that its dependencies rule out.
 
 use super::history::{History, Stage};
 use super::{FeatureGates, Gate, Support, default_gates};
 use pintle_meta::EffectiveVersion;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The server would be less secure without this gate, so only its name can disable it.
+const PROTECTIVE: Gate = Gate::DRAResourceClaimGranularStatusAuthorization;
 
 /// Gates that add resources which this server lacks in some version. A component with such a gate waits for their lists.
 const WITH_RESOURCES: [Gate; 3] = [Gate::CompositePodGroup, Gate::EvictionRequestAPI, Gate::GenericWorkload];
@@ -58,10 +61,7 @@ impl GateFlag {
             if resolved.gates.is_enabled(gate)
                 && let Some(dependency) = self.disabled_dependency(gate, version)
             {
-                let (name, dependency) = (gate.name(), dependency.name());
-                resolved.errors.push(format!(
-                    "{name} depends on {dependency}, which is disabled; set {dependency}=true or {name}=false"
-                ));
+                resolved.follow_dependency(gate, dependency, self.known.contains_key(&gate));
             }
         }
         resolved
@@ -135,6 +135,22 @@ impl ResolvedGates {
             ));
         } else {
             self.warnings.push(format!("{name}={is_enabled} has no effect: {ignored_because}"));
+        }
+    }
+
+    /// kube-apiserver 1.34 starts with a disabled dependency, so a gate that nobody has asked for is disabled with it.
+    fn follow_dependency(&mut self, gate: Gate, dependency: Gate, is_named: bool) {
+        let (name, dependency) = (gate.name(), dependency.name());
+        if is_named || gate == PROTECTIVE {
+            self.errors.push(format!(
+                "{name} depends on {dependency}, which is disabled; set {dependency}=true or {name}=false"
+            ));
+            return;
+        }
+
+        self.gates = self.gates.with(gate, false);
+        if gate.definition().support != Support::Elsewhere {
+            self.warnings.push(format!("{name} is disabled, because it depends on {dependency}"));
         }
     }
 

@@ -101,7 +101,12 @@ fn gate_needs_its_dependencies() {
     assert!(resolved.errors.iter().any(|found| found.starts_with(error)), "{resolved:?}");
 
     let resolved = resolve(&[("DRAResourceClaimDeviceStatus", false)]);
-    assert_eq!(resolved.errors.len(), 2, "{resolved:?}");
+    assert!(!resolved.gates.is_enabled(Gate::DRADeviceBindingConditions));
+    let protective = "DRAResourceClaimGranularStatusAuthorization";
+    assert!(matches!(&resolved.errors[..], [only] if only.starts_with(protective)), "{resolved:?}");
+
+    let resolved = resolve_as(34, &[("DynamicResourceAllocation", false)]);
+    assert!(resolved.errors.is_empty() && !resolved.gates.is_enabled(Gate::DRAPrioritizedList));
 }
 
 #[test]
