@@ -1,7 +1,7 @@
 //! Parsers of the values of flags.
 
 use clap::builder::RangedU64ValueParser;
-use std::time::Duration;
+pub(crate) use pintle_input::duration::parse_positive as duration;
 
 /// A year. Much longer times would overflow the clock.
 const SECONDS_MAX: f64 = 365.0 * 86_400.0;
@@ -24,13 +24,6 @@ pub(crate) fn seconds(text: &str) -> Result<f64, String> {
 pub(crate) fn rate(text: &str) -> Result<f64, String> {
     let rate = positive(text)?;
     if rate >= 0.001 { Ok(rate) } else { Err("must be at least 0.001".to_owned()) }
-}
-
-pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
-    match pintle_meta::time::Duration::parse(text) {
-        Ok(duration) if duration.nanos() > 0 => Ok(Duration::from_nanos(duration.nanos().unsigned_abs())),
-        _ => Err("expected a positive duration with a unit, such as 100ms or 30s"),
-    }
 }
 
 /// The value as it is written on the command line.

@@ -7,7 +7,8 @@ pub(crate) use pintle_launcher::cluster::Program;
 use pintle_launcher::cluster::{Cluster, Pki, Server, Storage};
 use pintle_launcher::pki::{Authority, KeyType, Subject};
 use pintle_launcher::{Process, Signal, free_address};
-use pintle_soak::{Call, Metrics};
+use pintle_soak::Call;
+use pintle_telemetry::Scrape;
 use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use std::fs::{self, Permissions};
@@ -266,8 +267,8 @@ impl ControlPlane {
         let mut held = 0.0;
         for endpoint in &self.all_endpoints(&self.admin_endpoint()?)? {
             let page = Client::connect(endpoint).await?.must(&Call::get("/metrics")).await?;
-            let metrics = Metrics(String::from_utf8_lossy(&page).into_owned());
-            held += metrics.sum("pintle_held_node_heartbeats_total").unwrap_or(0.0);
+            let metrics: Scrape = String::from_utf8_lossy(&page).parse().map_err(io::Error::other)?;
+            held += metrics.sum("pintle_held_node_heartbeats_total", &[]);
         }
         Ok(held)
     }

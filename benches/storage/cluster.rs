@@ -136,9 +136,7 @@ impl Cluster {
         let mut sum = 0;
         for port in &self.metrics_ports {
             let metrics = metrics(*port).await?;
-            let counts = metrics.lines().filter_map(|line| line.split_once(' '));
-            let counts = counts.filter(|(name, _)| SYNCS.contains(name));
-            sum += counts.filter_map(|(_, count)| count.parse::<u64>().ok()).sum::<u64>();
+            sum += SYNCS.iter().map(|name| metrics.sum(name, &[]) as u64).sum::<u64>();
         }
         Ok(sum)
     }
@@ -161,11 +159,12 @@ fn endpoint(member: &Member) -> Result<Endpoint, Failure> {
     Ok(endpoint.initial_stream_window_size(8 << 20).initial_connection_window_size(32 << 20))
 }
 
-async fn metrics(port: u16) -> io::Result<String> {
+async fn metrics(port: u16) -> io::Result<pintle_telemetry::Scrape> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;
     stream.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").await?;
 
     let mut text = String::new();
     stream.read_to_string(&mut text).await?;
-    Ok(text)
+    let (_head, body) = text.split_once("\r\n\r\n").unwrap_or_default();
+    body.parse().map_err(io::Error::other)
 }

@@ -165,7 +165,7 @@ fn read_file_into(crds: &mut Vec<Value>, path: &Path) -> Result<(), Failure> {
     const KIND: &str = "CustomResourceDefinition";
 
     // Other files need not be valid YAML, such as the templates of a Helm chart.
-    let text = fs::read_to_string(path).map_err(|error| file_error(path, error))?;
+    let text = pintle_input::file::read(path).map_err(|error| file_error(path, error))?;
     if !text.contains(KIND) {
         return Ok(());
     }

@@ -39,8 +39,8 @@ pub(super) enum Figure {
 
 impl Earlier {
     pub(super) fn read(path: &Path) -> Result<Earlier, Failure> {
-        let bytes = std::fs::read(path).map_err(|error| Failure::file(path, error))?;
-        serde_json::from_slice(&bytes).map_err(|error| {
+        let text = pintle_input::file::read(path).map_err(|error| Failure::file(path, error))?;
+        serde_json::from_str(&text).map_err(|error| {
             Failure::file(
                 path,
                 format!("{error}\nhelp: --compare-with takes a file that --json-file has written"),

@@ -5,7 +5,8 @@ use super::args::QUANTITIES;
 use crate::failure::Failure;
 use crate::measure::{Meter, used};
 use pintle_benches::usage;
-use pintle_soak::{Metrics, Quantity, Series};
+use pintle_soak::{Quantity, Series, count_series};
+use pintle_telemetry::Scrape;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -40,7 +41,7 @@ impl Sampler {
     }
 
     /// Fails if the server has restarted, which would hide a leak.
-    pub(super) fn sample(&mut self, at: Duration, rounds: u64, metrics: &Metrics) -> Result<(), Failure> {
+    pub(super) fn sample(&mut self, at: Duration, rounds: u64, metrics: &Scrape) -> Result<(), Failure> {
         used(&self.pids)?;
         self.check_start_time(metrics)?;
 
@@ -50,8 +51,8 @@ impl Sampler {
                 Quantity::Disk => self.disk(metrics),
                 Quantity::Written => self.written_per_round(rounds),
                 Quantity::Descriptors => self.descriptors(metrics),
-                Quantity::Tasks => metrics.sum("go_goroutines"),
-                Quantity::Series => metrics.series(),
+                Quantity::Tasks => metrics.total("go_goroutines", &[]),
+                Quantity::Series => count_series(metrics),
                 Quantity::Latency => {
                     let (recent, _failures) = self.meter.take_recent();
                     (recent.count() > 0).then(|| recent.mean().as_secs_f64())
@@ -64,8 +65,8 @@ impl Sampler {
         Ok(())
     }
 
-    fn check_start_time(&mut self, metrics: &Metrics) -> Result<(), Failure> {
-        let Some(started) = metrics.sum("process_start_time_seconds") else { return Ok(()) };
+    fn check_start_time(&mut self, metrics: &Scrape) -> Result<(), Failure> {
+        let Some(started) = metrics.total("process_start_time_seconds", &[]) else { return Ok(()) };
 
         // It is computed from the time of the boot, which moves with the clock.
         if (*self.started.get_or_insert(started) - started).abs() > 10.0 {
@@ -79,17 +80,17 @@ impl Sampler {
     }
 
     /// Only anonymous memory if possible: mapped files grow without a leak.
-    fn memory(&self, metrics: &Metrics) -> Option<f64> {
+    fn memory(&self, metrics: &Scrape) -> Option<f64> {
         if self.pids.is_empty() {
-            return metrics.sum("process_resident_memory_bytes");
+            return metrics.total("process_resident_memory_bytes", &[]);
         }
         self.sum(|pid| Some(usage::memory(pid).ok()?.anonymous as f64))
     }
 
-    fn disk(&self, metrics: &Metrics) -> Option<f64> {
+    fn disk(&self, metrics: &Scrape) -> Option<f64> {
         match &self.data_dir {
             Some(directory) => Some(usage::disk(directory) as f64),
-            None => metrics.sum("apiserver_storage_size_bytes"),
+            None => metrics.total("apiserver_storage_size_bytes", &[]),
         }
     }
 
@@ -99,9 +100,9 @@ impl Sampler {
         Some((written - written_before) / (rounds - rounds_before) as f64)
     }
 
-    fn descriptors(&self, metrics: &Metrics) -> Option<f64> {
+    fn descriptors(&self, metrics: &Scrape) -> Option<f64> {
         if self.pids.is_empty() {
-            return metrics.sum("process_open_fds");
+            return metrics.total("process_open_fds", &[]);
         }
         self.sum(|pid| Some(fs::read_dir(format!("/proc/{pid}/fd")).ok()?.count() as f64))
     }

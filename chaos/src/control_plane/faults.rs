@@ -279,7 +279,6 @@ impl ControlPlane {
 
 /// Number of connections that a server has handed over, from its metrics.
 fn handovers(metrics: &Response) -> u64 {
-    let mut lines = metrics.body.as_str().unwrap_or_default().lines();
-    let count = lines.find_map(|line| line.strip_prefix("pintle_connection_handovers_total "));
-    count.and_then(|count| count.parse().ok()).unwrap_or_default()
+    let scrape = metrics.body.as_str().unwrap_or_default().parse::<pintle_telemetry::Scrape>();
+    scrape.map_or(0, |scrape| scrape.sum("pintle_connection_handovers_total", &[]) as u64)
 }

@@ -97,8 +97,6 @@ async fn renew(name: &str, writer: &Api, reader: &Api) -> String {
 /// 0 if the server does not respond.
 async fn count_held(server: &ApiServer) -> usize {
     let metrics = server.api.get("/metrics").await.body;
-    let mut lines = metrics.as_str().unwrap_or_default().lines();
-    let held =
-        lines.find_map(|line| line.strip_prefix("pintle_held_node_heartbeats_total ")?.parse::<usize>().ok());
-    held.unwrap_or(0)
+    let scrape = metrics.as_str().unwrap_or_default().parse::<pintle_telemetry::Scrape>();
+    scrape.map_or(0, |scrape| scrape.sum("pintle_held_node_heartbeats_total", &[]) as usize)
 }

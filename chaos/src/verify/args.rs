@@ -3,6 +3,7 @@
 use super::gaps::Limits;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use pintle_guarantees::{Options, Scenario};
+pub(super) use pintle_input::duration::parse_positive as duration;
 use pintle_transport::KubeconfigChoice;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -126,19 +127,11 @@ impl Args {
     }
 }
 
-/// Parses a positive duration in Go's format.
-pub(super) fn duration(text: &str) -> Result<Duration, &'static str> {
-    match pintle_meta::time::Duration::parse(text) {
-        Ok(duration) if duration.nanos() > 0 => Ok(Duration::from_nanos(duration.nanos().unsigned_abs())),
-        _ => Err("expected a positive duration with a unit, such as 500ms, 90s or 10m"),
-    }
-}
-
 /// kube-apiserver keeps 75 s, and Pintle lists again when its storage watch has stalled for a minute.
-fn watch_history(text: &str) -> Result<Duration, &'static str> {
-    let history = duration(text)?;
+fn watch_history(text: &str) -> Result<Duration, String> {
+    let history = duration(text).map_err(|error| error.to_string())?;
 
-    if history < Duration::from_secs(60) { Ok(history) } else { Err("expected less than 1m") }
+    if history < Duration::from_secs(60) { Ok(history) } else { Err("expected less than 1m".to_owned()) }
 }
 
 fn scenario() -> impl TypedValueParser<Value = Scenario> {

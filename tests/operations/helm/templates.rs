@@ -23,7 +23,7 @@ const VALUES: [&[&str]; 8] = [
     &[
         "--set=apiserver.service.type=LoadBalancer",
         "--set=apiserver.service.loadBalancerSourceRanges={192.0.2.0/24}",
-        "--set=apiserver.advertiseAddress=192.0.2.7",
+        "--set=apiserver.advertiseAddress=2001:db8::7",
         "--set=apiserver.port=443",
         "--set=apiserver.certSANs={api.example.com,192.0.2.8}",
         "--set=apiserver.serviceClusterIPRange=fd00:10:96::/112",

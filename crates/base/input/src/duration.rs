@@ -13,6 +13,9 @@ pub enum DurationError {
     /// It has a minus sign, or ends with `ago`.
     #[error("a duration can't be negative or end with `ago`; write it as 90s or 1h30m")]
     Negative,
+    /// It is zero where that makes no sense.
+    #[error("expected a duration above zero, such as 500ms or 30s")]
+    Zero,
     /// It has months or years.
     #[error("months and years have no fixed length; write them in days, such as 30d or 365d")]
     Calendar,
@@ -36,6 +39,14 @@ pub fn parse(text: &str) -> Result<Duration, DurationError> {
     let signed =
         span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| DurationError::Calendar)?;
     Duration::try_from(signed).map_err(|_| DurationError::Negative)
+}
+
+/// Like [`parse`], for a flag that needs more than zero.
+///
+/// # Errors
+/// [`DurationError`].
+pub fn parse_positive(text: &str) -> Result<Duration, DurationError> {
+    Some(parse(text)?).filter(|duration| !duration.is_zero()).ok_or(DurationError::Zero)
 }
 
 #[cfg(test)]

@@ -13,16 +13,14 @@
 mod call;
 pub mod manifests;
 pub mod media_type;
-mod metrics;
 mod quantity;
 mod report;
 mod trend;
 mod workload;
 
 pub use call::Call;
-pub use metrics::Metrics;
 pub use pintle_guarantees::{Body, Connection, SendError};
-pub use quantity::Quantity;
+pub use quantity::{Quantity, count_series};
 pub use report::{Report, Row};
 pub use trend::{Part, Series, Trend, Unknown, Verdict};
 pub use workload::{ADMISSION_COLLECTIONS, Connect, Error, Options, WebhookServer, Workload};

@@ -71,3 +71,10 @@ impl Quantity {
         self == Quantity::Written
     }
 }
+
+/// The value of [`Quantity::Series`]; `None` if there is no series. A histogram counts once, whatever the number of its buckets.
+pub fn count_series(metrics: &pintle_telemetry::Scrape) -> Option<f64> {
+    let is_part = |name: &str| name.ends_with("_bucket") || name.ends_with("_sum");
+    let count = metrics.samples.iter().filter(|sample| !is_part(&sample.name)).count();
+    if count == 0 { None } else { Some(count as f64) }
+}

@@ -122,7 +122,7 @@ async fn sample(
     cluster: &Cluster,
     workload: &Workload,
 ) -> io::Result<()> {
-    let metric_series = cluster.exchange(workload.metrics()).await?.series();
+    let metric_series = pintle_soak::count_series(&cluster.exchange(workload.metrics()).await?);
 
     for series in series {
         let value = match series.quantity {

@@ -29,8 +29,8 @@ pub(super) const TOKEN_REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenrevi
 #[derive(Debug, thiserror::Error)]
 #[error("{request}: {reason}")]
 pub struct Error {
-    request: String,
-    reason: String,
+    pub(super) request: String,
+    pub(super) reason: String,
 }
 
 #[derive(Debug)]

@@ -11,12 +11,13 @@ mod objects;
 
 pub use api::{ADMISSION_COLLECTIONS, Error};
 
+use crate::Call;
 use crate::media_type::{JSON_PATCH, MERGE_PATCH};
-use crate::{Call, Metrics};
 use api::{Api, CORE, CRDS, NAMESPACES, NODES, RBAC, Reply};
 use http::StatusCode;
 use objects::{DENIED_KEY, NAME, Objects, run_selector, schema_patch, widget_patch};
 use pintle_guarantees::{Body, Connection};
+use pintle_telemetry::Scrape;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -141,13 +142,15 @@ impl Workload {
     /// Reads `/metrics`. They are empty if the server rejects the request.
     ///
     /// # Errors
-    /// If the server does not respond in time.
-    pub async fn metrics(&self) -> Result<Metrics, Error> {
+    /// If the server does not respond in time, or in another format.
+    pub async fn metrics(&self) -> Result<Scrape, Error> {
         let reply = self.api.send(&Call::get("/metrics")).await?;
         if !reply.status.is_success() {
-            return Ok(Metrics::default());
+            return Ok(Scrape::default());
         }
-        Ok(Metrics(String::from_utf8_lossy(&reply.body).into_owned()))
+        String::from_utf8_lossy(&reply.body)
+            .parse::<Scrape>()
+            .map_err(|error| Error { request: "GET /metrics".to_owned(), reason: error.to_string() })
     }
 
     /// Deletes all objects of this run, and waits until they are gone.
