@@ -17,7 +17,7 @@ pub(crate) fn processes(endpoints: &[ApiEndpoint]) -> Vec<u32> {
 
     let commands: Vec<_> = apiservers.iter().filter_map(|pid| usage::command_line(*pid).ok()).collect();
     let lists = commands.iter().filter_map(|command| usage::flag(command, "--etcd-servers"));
-    let members = lists.flat_map(|urls| urls.split(',')).filter_map(listener);
+    let members = lists.flat_map(|urls| urls.split(',')).filter_map(listener).flat_map(with_members);
 
     let mut pids = Vec::new();
     for pid in apiservers.iter().copied().chain(members) {
@@ -26,6 +26,14 @@ pub(crate) fn processes(endpoints: &[ApiEndpoint]) -> Vec<u32> {
         }
     }
     pids
+}
+
+/// A process, and the storage members that it has started: `pintle dev` relays the connections to its members.
+fn with_members(listener: u32) -> impl Iterator<Item = u32> {
+    let is_member =
+        |pid| usage::command_line(pid).is_ok_and(|words| usage::flag(&words, "--listen-peer-urls").is_some());
+    let members = usage::pids().filter(move |pid| usage::parent(*pid) == Some(listener) && is_member(*pid));
+    std::iter::once(listener).chain(members)
 }
 
 fn listener(url: &str) -> Option<u32> {

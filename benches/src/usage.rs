@@ -61,6 +61,12 @@ pub fn command_line(pid: u32) -> io::Result<Vec<String>> {
     Ok(String::from_utf8_lossy(&words).split_terminator('\0').map(str::to_owned).collect())
 }
 
+/// The ID of the parent of a process; `None` if the process has ended.
+pub fn parent(pid: u32) -> Option<u32> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    number_after("PPid:", &status)?.try_into().ok()
+}
+
 /// The value of a flag in a command line, as `--flag=value` or as `--flag value`.
 pub fn flag<'a>(command: &'a [String], name: &str) -> Option<&'a str> {
     command.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix(name)? {

@@ -49,7 +49,7 @@ async fn disabled_apis_are_neither_served_nor_listed() {
         "apps/v1/daemonsets=false",
         "flowcontrol.apiserver.k8s.io/v1=false",
     ];
-    let mut cluster = start(&keys, &[]).await;
+    let mut cluster = start(&keys, &["--enable-priority-and-fairness=false"]).await;
 
     for path in ["/apis/batch", "/apis/batch/v1", "/apis/batch/v1/jobs"] {
         let reply = cluster.send("GET", path, "").await;
@@ -85,7 +85,15 @@ async fn disabled_apis_are_neither_served_nor_listed() {
 #[tokio::test]
 async fn server_works_without_the_apis_that_it_uses_itself() {
     let keys = ["api/all=false", "v1=true", "/v1/serviceaccounts=false"];
-    let mut cluster = start(&keys, &["--controllers", "--disable-admission-plugins=ServiceAccount"]).await;
+    let mut cluster = start(
+        &keys,
+        &[
+            "--enable-priority-and-fairness=false",
+            "--controllers",
+            "--disable-admission-plugins=ServiceAccount",
+        ],
+    )
+    .await;
 
     check_eviction_fails(&mut cluster).await;
 

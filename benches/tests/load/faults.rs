@@ -155,17 +155,18 @@ async fn run_goes_through_a_killed_leader_and_a_killed_api_server() {
         Server::start_with(Arc::new(Directory::new()), &["--no-controllers", "--nodes=3", "--apiservers=2"]);
     let mut admin = server.connect(Identity::Admin, Protocol::H2).await;
 
-    // Without a flag, it finds both API servers in the kubeconfig, and all five processes.
+    // Without a flag, it finds both API servers in the kubeconfig, their processes, `pintle dev` and its three members.
     let found = try_run(&server, "requests get --clients 1 --namespaces 1 --count 1").await.results;
     let processes = found.items_at(&["processes"]);
-    assert_eq!((found.items_at(&["servers"]).len(), processes.len()), (2, 5), "{found:?}");
+    assert_eq!((found.items_at(&["servers"]).len(), processes.len()), (2, 6), "{found:?}");
     let pid = |process: &Value| u32::try_from(process["pid"].as_int().unwrap()).unwrap();
 
     let plot = server.kubeconfig().with_file_name("kills.html");
     let running = Running::start(&server, &format!("{ENDLESS} --plot {}", plot.display()));
     wait_for_writes(&mut admin).await;
 
-    let leader = &processes[2 + leader_among_members_of(pid(&processes[0])).await];
+    let name = format!(" storage-{}", 1 + leader_among_members_of(pid(&processes[0])).await);
+    let leader = processes.iter().find(|process| process.text_at(&["name"]).ends_with(&name)).unwrap();
     for victim in [leader, &processes[1]] {
         process::signal(pid(victim), "KILL");
         wait_for_writes(&mut admin).await;

@@ -249,14 +249,13 @@ async fn peer_that_never_responds_delays_no_other() {
 }
 
 #[tokio::test]
-async fn unusable_settings_of_the_proxy_only_cause_a_warning() {
+async fn unusable_settings_of_the_proxy_stop_the_start() {
     let gate_off = "--feature-gates=UnknownVersionInteroperabilityProxy=false";
-    for (flag, reason) in [(gate_off, "is off"), ("--v=4", "it needs --proxy-client-cert-file")] {
-        let server = Apiserver::in_memory(&["--peer-ca-file=ca.crt", flag]).await;
-
-        let log = server.log();
-        let warning = log.lines().find(|line| line.contains("--peer-ca-file has no effect"));
-        assert!(warning.is_some_and(|line| line.contains(reason)), "{log}");
-        server.stop().await;
+    for (flag, reason) in
+        [(gate_off, "--peer-ca-file: it needs the feature gate"), ("--v=4", "--proxy-client-cert-file")]
+    {
+        Apiserver::run(&["--storage-backend=memory", "--peer-ca-file=ca.crt", flag])
+            .await
+            .assert_failure(reason);
     }
 }

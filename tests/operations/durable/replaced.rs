@@ -68,6 +68,7 @@ async fn replace_with_higher_revision(token: &str, divergence: &str) {
 async fn one_endpoint_of_another_cluster_is_not_used() {
     let directory = Directory::new();
     let (plan, _member) = start_single(&directory).await;
+    grow_to(&plan, 2).await;
     let other = Plan::new(1, "second");
     let server = start_server(&[plan.clients.clone(), other.clients.clone()].concat()).await;
 
@@ -105,7 +106,7 @@ async fn restart_does_not_wait_for_a_slow_client() {
 
 /// A first member that has lost its disk founds an empty cluster with the old ID.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn empty_member_that_responded_first_is_given_up() {
+async fn empty_member_is_not_used_and_one_with_few_writes_is_given_up() {
     let directory = Directory::new();
     let (plan, member) = start_single(&directory).await;
     let server = start_server(&plan.clients).await;
@@ -125,7 +126,13 @@ async fn empty_member_that_responded_first_is_given_up() {
     command.args(["--listen-client-urls", &empty.clients[0], "--advertise-client-urls", &empty.clients[0]]);
     command.args(["--listen-peer-urls", &empty.peers[0], "--initial-advertise-peer-urls", &plan.peers[0]]);
     let _empty_member = Process::spawn(command, directory.path().join("empty.log"));
-    let server = start_server(&[empty.clients.clone(), plan.clients.clone()].concat()).await;
+    let endpoints = [empty.clients.clone(), plan.clients.clone()].concat().join(",");
+    let server = Apiserver::start(&[&format!("--etcd-servers={endpoints}")]);
+    server.until_logged("the member is empty", 1).await;
+    assert_eq!(empty.storage().revision().await.unwrap().get(), 1);
+
+    grow_to(&empty, 2).await;
+    server.until("/readyz", 200).await;
 
     let _member = plan.start(0, &directory.path().join("first"));
     server.until_logged("listening address=", 2).await;

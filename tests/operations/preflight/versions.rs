@@ -84,17 +84,21 @@ async fn way_back_lists_the_objects_flags_and_requests_that_the_older_version_la
     write_kubeconfig(TOKEN.trim_start_matches("Bearer "));
 
     let gate = "--feature-gates=InPlacePodVerticalScalingInitContainers=true";
-    installation.write_manifest(&[gate], &json!({"image": "pintle:v1.36.2_pintle.0.2.0"}));
+    let image = json!({"image": "pintle:v1.36.2_pintle.0.2.0"});
+    installation.write_manifest(&[gate], &image);
     let apiservers = format!("--apiservers={url}");
     let check = async |arguments: &[&str]| {
         let common = [MANIFEST, "--output=json", "--kubeconfig=admin.conf", apiservers.as_str()];
         report(&installation.run(&[&common[..], arguments].concat()).await)
     };
 
+    let unknown_gate = "InPlacePodVerticalScalingInitContainers; Kubernetes 1.35 has no such gate";
+    assert_messages(&check(&["--to-version=1.35"]).await, "error", &[unknown_gate]);
+
+    installation.write_manifest(&[], &image);
     let back = check(&["--to-version=1.35"]).await;
     let warnings = [
         "mutatingadmissionpolicies.admissionregistration.k8s.io (1): Kubernetes 1.35 would not serve them",
-        "InPlacePodVerticalScalingInitContainers has no effect: Kubernetes 1.35 has no such gate",
         "admissionregistration.k8s.io/v1/mutatingadmissionpolicies was requested",
         "may have run for less than a day",
         "2 API servers renew their Leases, but the command has asked 1",

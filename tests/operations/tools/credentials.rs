@@ -90,8 +90,11 @@ impl Login<'_> {
     }
 
     async fn with_a_context_of_several_files(&self) {
-        let cluster = "insecure-skip-tls-verify: true, tls-server-name: other.invalid";
-        let first = self.kubeconfig(cluster, "token: s3cret");
+        let address = self.server.address;
+        let cluster = format!(
+            "server: 'https://{address}', insecure-skip-tls-verify: true, tls-server-name: other.invalid"
+        );
+        let first = write_kubeconfig(&self.directory, &cluster, "token: s3cret");
         let missing = first.with_file_name("missing");
         let other = Directory::new();
         other.write("token", &format!("{}\n", self.token));
@@ -195,6 +198,8 @@ impl Login<'_> {
         self.assert_failure("", "token: s3cret", "401").await;
         self.assert_failure("", &format!("{token}, as: eve"), "eve").await;
         self.assert_failure("tls-server-name: other.invalid", &token, "other.invalid").await;
+        self.assert_failure("insecure-skip-tls-verify: true", &token, "can't have both").await;
+        self.assert_failure("", "client-certificate: server-ca.crt", "needs client-key").await;
         self.assert_failure("", "token: *s3cret", "invalid YAML").await;
         self.assert_failure("", &format!("{plugin}, interactiveMode: Never}}"), "exit code 1").await;
         self.assert_failure("", &format!("{plugin}, interactiveMode: Always}}"), "no terminal").await;
@@ -262,13 +267,13 @@ async fn load_reads_each_form_of_credentials() {
 }
 
 #[tokio::test]
-async fn load_accepts_the_settings_of_earlier_releases() {
+async fn load_accepts_unusual_settings() {
     let server = start_server();
     let token = administrators_token(&server).await;
     let login = Login { tool: Tool::Load, server: &server, token: &token, directory: Directory::new() };
 
     let plugin = "apiVersion: client.authentication.k8s.io/v1, command: 'false', interactiveMode: Always";
-    let user = format!("token: {token}, client-certificate: server-ca.crt, exec: {{{plugin}}}");
+    let user = format!("token: {token}, exec: {{{plugin}}}");
     login.succeeds("", &user).await;
 
     let script = r#""$0" clean --server "$1" --ca-file <(cat "$2") --token-file <(echo "$3")"#;

@@ -64,7 +64,16 @@ pub(super) struct MemberConnector {
 impl MemberConnector {
     /// A client with the options of `pintle apiserver`. Must be called in a runtime.
     pub(super) fn client(&self, prefix: &str) -> Etcd {
-        let mut options = Options::new(NAMES.map(|name| format!("http://{name}:2379")));
+        self.client_of(&NAMES, prefix)
+    }
+
+    /// A client of the first member alone. A cluster may have no other, and a client of all names would not write to it while it is empty.
+    pub(super) fn client_of_founder(&self, prefix: &str) -> Etcd {
+        self.client_of(&NAMES[..1], prefix)
+    }
+
+    fn client_of(&self, names: &[&str], prefix: &str) -> Etcd {
+        let mut options = Options::new(names.iter().map(|name| format!("http://{name}:2379")));
         options.verify_continuity = true;
         options.probe_key = format!("{prefix}health").into();
         options.watches_per_stream = 1;

@@ -147,7 +147,8 @@ impl ControlPlane {
     fn install(&mut self) -> io::Result<()> {
         let objects = installation::initial_objects(&self.servers[0].config)?;
         let operator = self.operator();
-        let copying = async move { installation::copy(objects, operator.client(STORAGE_PREFIX)).await };
+        let copying =
+            async move { installation::copy(objects, operator.client_of_founder(STORAGE_PREFIX)).await };
         if self.complete(PHASE_TIMEOUT, copying).is_none() {
             self.report_timeout("storage to start");
         }

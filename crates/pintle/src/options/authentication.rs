@@ -242,13 +242,13 @@ mod tests {
     fn signing_endpoint_needs_an_issuer_and_no_key_files() {
         let has_endpoint = |words: &[&str]| {
             let words = [&["--service-account-signing-endpoint=@signer"], words].concat();
-            authentication(&words).unwrap().service_accounts.signing_endpoint.is_some()
+            authentication(&words).map(|config| config.service_accounts.signing_endpoint.is_some())
         };
         let issuer = "--service-account-issuer=a";
-        assert!(has_endpoint(&[issuer]));
-        assert!(!has_endpoint(&[]));
-        assert!(!has_endpoint(&[issuer, "--service-account-key-file=a.pub"]));
-        assert!(!has_endpoint(&[issuer, "--service-account-signing-key-file=a.key"]));
+        assert_eq!(has_endpoint(&[issuer]), Ok(true));
+        assert!(has_endpoint(&[]).is_err());
+        assert!(has_endpoint(&[issuer, "--service-account-key-file=a.pub"]).is_err());
+        assert!(has_endpoint(&[issuer, "--service-account-signing-key-file=a.key"]).is_err());
     }
 
     #[test]

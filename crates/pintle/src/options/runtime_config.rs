@@ -48,6 +48,7 @@ pub(super) fn read(
             Ok(()) => {}
             // Command lines often keep the beta resources of earlier Kubernetes versions, and kube-apiserver accepts them.
             Err(RuntimeConfigKeyError::UnknownResource(_)) if is_enabled => {}
+            Err(RuntimeConfigKeyError::UnknownVersion(_)) if !is_enabled && is_former_version(key) => {}
             Err(error @ RuntimeConfigKeyError::UnknownResource(_)) => {
                 warnings.push(format!("--runtime-config: {key} has no effect: {error}"));
             }
@@ -70,6 +71,14 @@ pub(super) fn read(
         }
     }
     config
+}
+
+/// Whether a key names an alpha or beta version of a built-in group. An earlier Kubernetes version may have had it, and command
+/// lines keep turning it off.
+fn is_former_version(key: &str) -> bool {
+    let Some((group, version)) = key.split_once('/') else { return false };
+    let is_built_in = pintle_catalog::catalog().resources().iter().any(|resource| resource.group == group);
+    is_built_in && (version.contains("alpha") || version.contains("beta"))
 }
 
 #[cfg(test)]
@@ -96,7 +105,7 @@ mod tests {
     fn keys_that_kube_apiserver_accepts_cause_no_warning() {
         let outcome = outcome(
             "api/beta,api/legacy=false,v1=true,apps/v1=false,storage.k8s.io/v1/csinodes=0,extensions/v1beta1=false,\
-             admissionregistration.k8s.io/v1beta1/validatingadmissionpolicies=true",
+             autoscaling/v2beta2=false,admissionregistration.k8s.io/v1beta1/validatingadmissionpolicies=true",
         );
 
         assert_eq!(outcome.errors, [""; 0]);
@@ -113,9 +122,9 @@ mod tests {
         assert_eq!(
             outcome.warnings,
             [
+                "--runtime-config: apps/v1/deployment has no effect: this version has no resource \"deployment\"",
                 "--runtime-config: v1/pods stands for the whole core group, as in kube-apiserver; write \
                  /v1/RESOURCE for one resource",
-                "--runtime-config: apps/v1/deployment has no effect: this version has no resource \"deployment\"",
             ]
         );
     }
@@ -128,7 +137,7 @@ mod tests {
         );
         for switches in [
             "batch/v2alpha1",
-            "autoscaling/v2beta2=false",
+            "storage/v1beta1=false",
             "batch=false",
             "batch/v1/Job=false",
             "batch/v1=off",

@@ -73,7 +73,8 @@ async fn digest_of_files(paths: &[String]) -> String {
         // A pipe can be read only once, and the server needs its content.
         let is_file = tokio::fs::metadata(path).await.is_ok_and(|metadata| metadata.is_file());
         if is_file && let Ok(content) = tokio::fs::read(path).await {
-            contents.push(content);
+            // The same settings have the same digest, however an editor has saved them.
+            contents.push(pintle_input::file::decode(&content).map_or(content, String::into_bytes));
         } else {
             return "unreadable".to_owned();
         }

@@ -29,6 +29,8 @@ pub struct AuditContent {
     pub request_object: Option<Bytes>,
     /// `None` if the request acts as its authenticated user.
     pub impersonated: Option<Impersonated>,
+    /// The last event has reported a timeout, so no event will tell what the stages record from now on.
+    pub is_abandoned: bool,
 }
 
 /// Metadata that identifies an object. Missing fields are "".

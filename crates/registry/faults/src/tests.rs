@@ -54,7 +54,8 @@ fn mistakes_are_named() {
         ("rules: [{fault: conflict, verbs: [get]}]", "rule 1: conflict can't happen to the verb"),
         ("rules: [{fault: conflict, probability: 2}]", "between 0 and 1"),
         ("rules: [{fault: delay}]", "needs a duration"),
-        ("rules: [{fault: delay, duration: -1s}]", "between 0s and 1h"),
+        ("rules: [{fault: delay, duration: -1s}]", "can't be negative"),
+        ("rules: [{fault: delay, duration: 2h}]", "between 0s and 1h"),
         ("rules: [{fault: watchEnd, controllerWrites: true}]", "can't happen to controllerWrites"),
     ] {
         let error = Rules::of_setting(setting).unwrap_err().to_string();

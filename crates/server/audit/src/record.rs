@@ -11,7 +11,7 @@ use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
 use super::recorded_body::{Encoding, RecordedBody, is_whole};
 use bytes::Bytes;
-use http::HeaderMap;
+use http::{HeaderMap, StatusCode};
 use metrics::{Counter, counter};
 use pintle_context::{AuditAnnotations, AuditContext, Received, RequestInfo, RequestLatency};
 use pintle_identity::User;
@@ -230,6 +230,10 @@ impl AuditRecord {
             && let Some(latency) = &self.latency
         {
             latency.annotate(&self.annotations);
+        }
+        // A write goes on after its client has left or timed out. It must not store what this event does not tell.
+        if self.response.as_ref().is_some_and(|response| response.code == StatusCode::GATEWAY_TIMEOUT) {
+            self.context.content().is_abandoned = true;
         }
         Some(event::encode(self, stage))
     }

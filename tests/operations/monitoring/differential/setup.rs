@@ -32,11 +32,11 @@ pub(super) struct Setup {
 impl Setup {
     pub(super) async fn start(implementation: Implementation, slow_webhook_seconds: u32) -> Setup {
         let plane = ControlPlane::new().await;
-        let mut tokens = std::fs::read_to_string(plane.path("tokens.csv")).unwrap().trim_end().to_owned();
+        let mut tokens = std::fs::read_to_string(plane.path("pki/tokens.csv")).unwrap().trim_end().to_owned();
         for user in USERS.into_iter().chain(["stranger"]) {
             tokens += &format!("\n{user},{user},{user}");
         }
-        std::fs::write(plane.path("tokens.csv"), tokens).unwrap();
+        std::fs::write(plane.path("pki/tokens.csv"), tokens).unwrap();
 
         let storage = plane.start_storage(implementation).await;
         let version = format!("--emulated-version={}", plane.kube_apiserver_version().await);

@@ -33,7 +33,7 @@ enum Form {
 pub enum TimeError {
     /// It has no known form.
     #[error(
-        "expected a time such as 2026-12-28T03:00:00Z, '2026-12-28 03:00', 'today 03:00', 03:00 or '10m ago'"
+        "expected a time in English, such as 2026-12-28T03:00:00Z, '2026-12-28 03:00', 'today 03:00', 03:00 or '10m ago'"
     )]
     Syntax,
     /// It is an age with an unusable duration.
@@ -44,6 +44,12 @@ pub enum TimeError {
         "this looks like a period, but one time is expected, such as 09:00; write an offset after a space, as in '09:00 -05:00'"
     )]
     Period,
+    /// `yesterday` alone means midnight for journalctl, and this time of the day for `date`.
+    #[error("this day needs a time, as in 'yesterday 00:00'; or write an age, such as 1d")]
+    DayAlone,
+    /// It is an age with a sign, which other programs read as the future or as the past.
+    #[error("an age has no sign; write it as 20m or '20m ago'")]
+    Sign,
     /// No zone has its offset.
     #[error("no time zone has this offset; expected one from -12:00 to +14:00, such as +01:00")]
     Offset,
@@ -51,7 +57,7 @@ pub enum TimeError {
     #[error("{0:?} does not tell the time zone here; write an offset in its place, such as +01:00, or UTC")]
     Zone(String),
     /// Its date does not exist, or is on another day of the week.
-    #[error("the calendar has no such day; expected a date such as 2026-12-28")]
+    #[error("this date does not exist, or is on another day of the week; expected a date such as 2026-12-28")]
     Date,
     /// The local clock has shown it twice, or never.
     #[error("the local clock was changed at that time; add an offset, such as +01:00")]
@@ -101,6 +107,10 @@ impl FromStr for TypedTime {
         // A number alone may be a revision, also `0`.
         if text.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(TimeError::Syntax);
+        }
+
+        if text.starts_with(['+', '-']) {
+            return Err(TimeError::Sign);
         }
 
         let age = text.strip_suffix("ago");

@@ -60,6 +60,9 @@ impl FromStr for Parts {
             let hour = time.hour() % 12 + if is_afternoon { 12 } else { 0 };
             parts.time = Some(time.with().hour(hour).build().map_err(|_| TimeError::Syntax)?);
         }
+        if parts.days_ago.is_some() && parts.time.is_none() {
+            return Err(TimeError::DayAlone);
+        }
         if parts.is_complete() { Ok(parts) } else { Err(TimeError::Syntax) }
     }
 }
@@ -73,11 +76,16 @@ impl Parts {
             b"TODAY" => set(&mut self.days_ago, 0),
             b"YESTERDAY" => set(&mut self.days_ago, 1),
             b"AM" | b"PM" => set(&mut self.is_afternoon, word == "PM"),
+            b"AT" => Ok(()),
             // Go ends a time with the reading of its monotonic clock.
             [b'M', b'=', ..] => Ok(()),
             [_] | [_, _] if is_number => set(&mut self.day, number(word)?),
             [_, _, _, _] if is_number => set(&mut self.year, number(word)?),
-            [b'+' | b'-', ..] => set(&mut self.offset, offset(word)?),
+            [b'+' | b'-', ..] => match offset(word)? {
+                // Go prints the name of a zone after its offset, and that name may be the offset again.
+                repeated if self.offset == Some(repeated) => Ok(()),
+                offset => set(&mut self.offset, offset),
+            },
             [b'0'..=b'9', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9', b'-', ..] => self.add_date(word),
             [b'0'..=b'9', ..] => self.add_time(word),
             _ if !word.bytes().all(|byte| byte.is_ascii_alphabetic()) => Err(TimeError::Syntax),
@@ -110,8 +118,10 @@ impl Parts {
         let time = ["%H:%M:%S%.f", "%H:%M"].into_iter().find_map(|form| Time::strptime(form, clock).ok());
         set(&mut self.time, time.filter(|_| is_clock(clock)).ok_or(TimeError::Syntax)?)?;
 
-        // `09:00-10:00` could be a time in Hawaii. Programs print the seconds before an offset, and none after it.
-        if zone.starts_with('-') && (clock.matches(':').count() < 2 || zone.matches(':').count() > 1) {
+        // `09:00-10:00` could be a time in Hawaii. Programs print a date and the seconds before an offset, and none after it.
+        let is_as_printed =
+            self.day.is_some() && clock.matches(':').count() == 2 && zone.matches(':').count() < 2;
+        if zone.starts_with('–') || (zone.starts_with('-') && !is_as_printed) {
             return Err(TimeError::Period);
         }
         if zone.is_empty() { Ok(()) } else { self.add_word(zone) }
@@ -121,7 +131,6 @@ impl Parts {
     fn is_complete(&self) -> bool {
         match (self.month, self.day) {
             (Some(_), Some(_)) => self.days_ago.is_none(),
-            // `yesterday` alone means midnight for journalctl, and this time of the day for `date`.
             (None, None) => self.time.is_some() && self.year.is_none() && self.weekday.is_none(),
             _ => false,
         }

@@ -31,6 +31,7 @@ fn same_moment_in_many_forms() {
         "22:00 -05:00",
         "today 04:00",
         "04:00 Today",
+        "today at 04:00",
         "10m",
         "10m ago",
         "10 minutes ago",
@@ -39,6 +40,7 @@ fn same_moment_in_many_forms() {
         "1798426800000",
         // Go
         "2026-12-28 04:00:00 +0100 CET m=+0.01",
+        "2026-12-28 06:00:00.000000000 +0300 +03",
         // date
         "Mon Dec 28 03:00:00 UTC 2026",
         "Mon Dec 28 06:00:00 +03 2026",
@@ -101,7 +103,7 @@ fn only_a_local_time_needs_the_local_zone() {
 
 #[test]
 fn nothing_is_read_as_something_else() {
-    use TimeError::{Age, Date, NotUnique, Offset, Period, Syntax};
+    use TimeError::{Age, Date, DayAlone, NotUnique, Offset, Period, Sign, Syntax};
 
     for (text, expected) in [
         ("2025-06-01 14:00-14:10", Period),
@@ -109,7 +111,9 @@ fn nothing_is_read_as_something_else() {
         ("9:00-10", Period),
         ("09:00 - 10:00", Period),
         ("09:00:00-10:00:00", Period),
-        ("14:00:00-14:10", Offset),
+        ("09:00:00-09:30", Period),
+        ("09:00–10:00", Period),
+        ("2025-06-01 14:00:00-14:10", Offset),
         ("23:50 +25:00", Offset),
         ("2026-12-28 03:00 +130", Offset),
         ("2026-12-28 03:00 +", Syntax),
@@ -122,7 +126,7 @@ fn nothing_is_read_as_something_else() {
         ("26-12-28 03:00", Syntax),
         ("12/11/2026", Syntax),
         ("Monday 03:00", Syntax),
-        ("yesterday", Syntax),
+        ("yesterday", DayAlone),
         ("yesterday 2026-12-28 03:00", Syntax),
         ("14:00 PM", Syntax),
         ("24:00", Syntax),
@@ -134,7 +138,8 @@ fn nothing_is_read_as_something_else() {
         ("8812", Syntax),
         ("1000000123", Syntax),
         ("ago", Age(DurationError::Syntax)),
-        ("-10m", Age(DurationError::Negative)),
+        ("-10m", Sign),
+        ("+10m", Sign),
         ("1 month ago", Age(DurationError::Calendar)),
     ] {
         assert_eq!(read(text, BERLIN, NOW), Err(expected), "{text}");

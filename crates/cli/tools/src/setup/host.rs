@@ -81,6 +81,12 @@ impl FromStr for Host {
         }
 
         let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
+        if name.is_empty() {
+            return Err("a name is missing; separate the names by commas or by spaces, but not by both");
+        }
+        if name.contains(':') {
+            return Err("expected an IP address or DNS name without a port or a scheme, such as 10.0.0.1");
+        }
         if is_mistyped_address(&name) {
             return Err("this looks like a mistyped IP address; expected one such as 10.0.0.1");
         }
@@ -108,11 +114,8 @@ impl FromStr for Endpoint {
             Some(authority) => (authority.trim_end_matches('/'), HTTPS_PORT),
             None => (text, API_PORT),
         };
-        if let Ok(host) = text.parse() {
-            return Ok(Endpoint { host, port });
-        }
-
-        let (host, port) = text.rsplit_once(':').ok_or(EXPECTED)?;
+        let alone = text.parse().map(|host| Endpoint { host, port });
+        let Some((host, port)) = text.rsplit_once(':').filter(|_| alone.is_err()) else { return alone };
         let port: NonZeroU16 = port.parse().map_err(|_| EXPECTED)?;
         Ok(Endpoint { host: host.parse().map_err(|_| EXPECTED)?, port: port.get() })
     }

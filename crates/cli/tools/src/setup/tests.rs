@@ -249,7 +249,7 @@ fn wrong_machines_are_refused() {
         ("fd00::1 [fd00:0::1]", "named twice"),
         ("10.0.0.1 127.0.0.1", "can't reach"),
         ("10.0.0.1 fd00::1", "IP families"),
-        ("10.0.0.256", "expected one IP address"),
+        ("10.0.0.256", "mistyped IP address"),
         ("../a", "expected one IP address"),
         ("10.0.0.1,10.0.0.2", "expected one IP address"),
         ("10.100.0.1", "within the range"),

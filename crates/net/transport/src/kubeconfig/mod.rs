@@ -499,7 +499,7 @@ mod tests {
         let servers = ["'https://u:s3cret/x@a'", "'https://u:s3cret x@a'", "'ftp://a/?t=s3cret'", "[s3cret]"];
         let files = ["s3cret", "s3cret,bob,1", "users: s3cret", "users: [s3cret]", "users: [{user: s3cret}]"];
 
-        let mut configs = Vec::from(users.map(|user| parse("server: a", user)));
+        let mut configs = Vec::from(users.map(|user| parse("server: 'https://a'", user)));
         configs.extend(servers.map(|server| parse(&format!("server: {server}"), "")));
         configs.extend(files.map(|text| read(text.as_bytes())));
 

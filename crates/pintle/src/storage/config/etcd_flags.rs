@@ -213,7 +213,12 @@ impl EtcdFlags {
         let options = command.get_arguments().filter_map(|option| {
             let takes_none = option.get_num_args().is_some_and(|count| count.min_values() == 0);
             let is_duration = option.get_value_names().is_some_and(|names| names == ["DURATION"]);
-            let with_value = if is_duration { FlagType::Duration } else { FlagType::Text };
+            let with_value = match option.get_long()? {
+                // etcd has no such flag.
+                "history-retention" => FlagType::OwnDuration,
+                _ if is_duration => FlagType::Duration,
+                _ => FlagType::Text,
+            };
             let kind = if takes_none { FlagType::Bool } else { with_value };
             let is_list = option.get_value_delimiter().is_some();
             Some(Flag { name: option.get_long()?.to_owned(), effect: Effect::Implemented, is_list, kind })
@@ -260,7 +265,7 @@ impl Flag {
         self.kind.alone().is_some()
     }
 
-    /// Whether the value is a duration.
+    /// Whether the value is a duration in Go's syntax.
     pub(super) fn is_duration(&self) -> bool {
         self.kind == FlagType::Duration
     }

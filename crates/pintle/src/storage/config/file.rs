@@ -196,12 +196,13 @@ peer-transport-security:
         ];
         assert_eq!(settings, expected);
         assert_eq!(read("---\n# licence\n---\nname: one").unwrap(), ["name=one"]);
-        assert_eq!(read("").unwrap(), [""; 0]);
+        assert_eq!(read("history-retention: 7d").unwrap(), ["history-retention=7d"]);
     }
 
     #[test]
     fn errors_contain_file_and_key() {
         let cases = [
+            ("", "etcd.yaml has no settings"),
             ("nam: one", "etcd.yaml: nam: unknown key\n"),
             (
                 "client-transport-security:\n  allowed-ou: [a]",

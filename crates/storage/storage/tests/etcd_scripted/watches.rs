@@ -236,7 +236,7 @@ async fn rejected_watch_does_not_affect_others() {
         call.send(wire::WatchResponse { created: true, ..rejection }).await;
     };
     let (result, ()) = tokio::join!(client.watch(everything()), reject);
-    let expected = Error::NotApplied(Reason::Unavailable("etcdserver: permission denied".into()));
+    let expected = Error::NotApplied(Reason::Denied("etcdserver: permission denied".into()));
     assert_eq!(result.err(), Some(expected));
 
     call.send(events(other_id, &[8], 1)).await;

@@ -188,7 +188,8 @@ fn expressions_can_use_what_the_version_of_the_server_has() {
     for (minor, expression, is_valid) in [
         (36, "'[1].includes(1)'", false),
         (37, "'[1].includes(1)'", true),
-        (37, "'duration(1 + 1) == duration(1 + 1)'", true),
+        (36, "'duration(1 + 1) == duration(1 + 1)'", true),
+        (37, "'duration(1 + 1) == duration(1 + 1)'", false),
     ] {
         let emulation = KubernetesVersion::new(minor);
         let version = EffectiveVersion { emulation, min_compatibility: emulation };

@@ -229,7 +229,9 @@ impl Continuity {
     fn try_choose(&self, endpoint: &Endpoint, session: &Arc<Session>, header: &wire::ResponseHeader) -> bool {
         let mut undecided = self.candidates.lock();
         let Some(candidates) = undecided.as_mut() else { return false };
-        let Some(choice) = candidates.report(session.member(), header.cluster_id, revision_of(header)) else {
+        let Some(choice) =
+            candidates.report(session.member(), (header.cluster_id, header.member_id), revision_of(header))
+        else {
             return false;
         };
 

@@ -4,7 +4,7 @@
 //! the old ID. But linearizable reads of one history never go back. So members that are read repeatedly have
 //! overlapping ranges of revisions if they share their history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -37,6 +37,8 @@ pub(super) struct Candidates {
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
     cluster: u64,
+    /// The member ID, which is the same if two endpoints lead to one member.
+    id: u64,
     first: Revision,
     last: Revision,
     reported: Instant,
@@ -56,17 +58,25 @@ impl Candidates {
         Candidates { endpoints, by_member: BTreeMap::new(), first_report: None }
     }
 
-    /// Records a linearizable read of a member. `None` if its history can't be chosen now.
-    pub(super) fn report(&mut self, member: usize, cluster: u64, revision: Revision) -> Option<Choice> {
+    /// Records a linearizable read of a member with these IDs. `None` if its history can't be chosen now.
+    pub(super) fn report(
+        &mut self,
+        member: usize,
+        (cluster, id): (u64, u64),
+        revision: Revision,
+    ) -> Option<Choice> {
         let now = Instant::now();
         self.by_member.retain(|_, candidate| now - candidate.reported < REPORT_TTL);
 
         let first = self.by_member.get(&member).map_or(revision, |known| known.first.min(revision));
-        let candidate = Candidate { cluster, first, last: revision, reported: now };
+        let candidate = Candidate { cluster, id, first, last: revision, reported: now };
         self.by_member.insert(member, candidate);
 
-        let support = self.support(&candidate);
-        if 2 * support > self.endpoints {
+        // An empty member does not confirm itself under a second name.
+        let support = self.agreeing(&candidate).count();
+        let ids: BTreeSet<u64> = self.agreeing(&candidate).map(|other| other.id).collect();
+        let aliases = if needs_majority(revision) { support - ids.len() } else { 0 };
+        if 2 * (support - aliases) > self.endpoints - aliases {
             return Some(Choice::Majority);
         }
 
@@ -75,21 +85,20 @@ impl Candidates {
             return None;
         }
 
-        let rank = |candidate: &Candidate| (self.support(candidate), candidate.last);
+        let rank = |candidate: &Candidate| (self.agreeing(candidate).count(), candidate.last);
         if self.by_member.values().any(|other| rank(other) > rank(&candidate)) {
             return None;
         }
         Some(Choice::BestAvailable)
     }
 
-    /// Number of members with the history of this one.
-    fn support(&self, candidate: &Candidate) -> usize {
-        let agrees = |other: &&Candidate| {
+    /// The members with the history of this one.
+    fn agreeing(&self, candidate: &Candidate) -> impl Iterator<Item = &Candidate> {
+        self.by_member.values().filter(|other| {
             other.cluster == candidate.cluster
                 && other.first <= candidate.last
                 && candidate.first <= other.last
-        };
-        self.by_member.values().filter(agrees).count()
+        })
     }
 }
 
@@ -102,24 +111,24 @@ mod tests {
     async fn majority_wins_while_it_is_written_to() {
         for (cluster, revision) in [(7, 1), (7, 9000), (8, 100)] {
             let mut candidates = Candidates::new(3);
-            assert_eq!(candidates.report(0, cluster, Revision::new(revision)), None);
-            assert_eq!(candidates.report(1, 7, Revision::new(100)), None);
-            assert_eq!(candidates.report(2, 7, Revision::new(101)), None);
-            assert_eq!(candidates.report(1, 7, Revision::new(102)), Some(Choice::Majority));
+            assert_eq!(candidates.report(0, (cluster, 0), Revision::new(revision)), None);
+            assert_eq!(candidates.report(1, (7, 1), Revision::new(100)), None);
+            assert_eq!(candidates.report(2, (7, 2), Revision::new(101)), None);
+            assert_eq!(candidates.report(1, (7, 1), Revision::new(102)), Some(Choice::Majority));
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn without_a_majority_the_highest_revision_that_responds_wins() {
         let mut candidates = Candidates::new(3);
-        assert_eq!(candidates.report(0, 7, Revision::new(2)), None);
+        assert_eq!(candidates.report(0, (7, 0), Revision::new(2)), None);
 
         advance(MAJORITY_TIMEOUT).await;
-        assert_eq!(candidates.report(1, 7, Revision::new(100)), Some(Choice::BestAvailable));
-        assert_eq!(candidates.report(0, 7, Revision::new(2)), None);
+        assert_eq!(candidates.report(1, (7, 1), Revision::new(100)), Some(Choice::BestAvailable));
+        assert_eq!(candidates.report(0, (7, 0), Revision::new(2)), None);
 
         advance(REPORT_TTL).await;
-        assert_eq!(candidates.report(0, 7, Revision::new(2)), Some(Choice::BestAvailable));
+        assert_eq!(candidates.report(0, (7, 0), Revision::new(2)), Some(Choice::BestAvailable));
     }
 
     #[tokio::test(start_paused = true)]
@@ -127,11 +136,21 @@ mod tests {
         let empty = Revision::new(EMPTY_REVISION);
         for endpoints in [2, 3] {
             let mut candidates = Candidates::new(endpoints);
-            assert_eq!(candidates.report(0, 7, empty), None);
+            assert_eq!(candidates.report(0, (7, 0), empty), None);
 
             advance(Duration::from_secs(3600)).await;
-            assert_eq!(candidates.report(0, 7, empty), None);
-            assert_eq!(candidates.report(1, 7, empty), Some(Choice::Majority));
+            assert_eq!(candidates.report(0, (7, 0), empty), None);
+            assert_eq!(candidates.report(1, (7, 1), empty), Some(Choice::Majority));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn empty_member_under_two_names_counts_once() {
+        let empty = Revision::new(EMPTY_REVISION);
+        for (endpoints, expected) in [(3, None), (2, Some(Choice::Majority))] {
+            let mut candidates = Candidates::new(endpoints);
+            assert_eq!(candidates.report(0, (7, 1), empty), None);
+            assert_eq!(candidates.report(1, (7, 1), empty), expected);
         }
     }
 }

@@ -139,6 +139,14 @@ impl WriteContext {
         }
     }
 
+    /// Fails if the last audit event of the request is written already. That event may lack the object, so nothing may be stored.
+    pub(super) fn check_audited(&self) -> Result<(), Status> {
+        if self.audit.as_deref().is_some_and(|audit| audit.content().is_abandoned) {
+            return Err(Status::timeout("request did not complete within requested timeout", 0));
+        }
+        Ok(())
+    }
+
     pub(super) fn group_resource(&self) -> GroupResource {
         self.endpoint.group_resource()
     }

@@ -130,6 +130,8 @@ async fn put(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
+    ctx.check_audited()?;
+
     // A create has read nothing, and the resource may lack the record that would fail its transaction.
     ctx.view().check_reachable().map_err(cache_status)?;
 
@@ -364,6 +366,8 @@ pub(crate) async fn delete(
     live: &LiveObject,
     _permit: AdmissionPermit,
 ) -> Result<CommitOutcome<Revision>, Status> {
+    ctx.check_audited()?;
+
     let key = ctx.key(name);
     let txn = Txn::new()
         .when(Compare::unchanged(key.clone(), live.revision))
