@@ -92,6 +92,33 @@ async fn client_that_disconnects_before_the_response_is_recorded() {
 }
 
 #[tokio::test]
+async fn object_of_a_client_that_has_left_is_stored_only_if_its_event_names_it() {
+    const PATH: &str = "/api/v1/namespaces/default/configmaps";
+    let audited = Audited::start("- level: Request", &[]).await;
+    let names: Vec<String> = (0..50).map(|number| format!("left-{number}")).collect();
+
+    for name in &names {
+        let body = format!(r#"{{"metadata":{{"name":"{name}"}}}}"#);
+        let request = format!(
+            "POST {PATH} HTTP/1.1\r\nhost: localhost\r\nauthorization: {TOKEN}\r\naudit-id: {name}\r\n\
+             content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        let mut client = audited.server.tls("http/1.1").await;
+        client.write_all(request.as_bytes()).await.unwrap();
+        client.shutdown().await.unwrap();
+    }
+
+    for name in &names {
+        if audited.server.get(&format!("{PATH}/{name}")).await.status == 200 {
+            let events = audited.until(name, "ResponseComplete").await;
+            assert_eq!(events.last().unwrap().text_at(&["objectRef", "name"]), name, "{events:#?}");
+        }
+    }
+    audited.server.stop().await;
+}
+
+#[tokio::test]
 async fn request_that_ends_during_authentication_is_recorded() {
     let webhook = WebhookServer::start(Planned::Never).await;
     let directory = Directory::new();

@@ -254,7 +254,7 @@ async fn unusable_settings_of_the_proxy_stop_the_start() {
     for (flag, reason) in
         [(gate_off, "--peer-ca-file: it needs the feature gate"), ("--v=4", "--proxy-client-cert-file")]
     {
-        Apiserver::run(&["--storage-backend=memory", "--peer-ca-file=ca.crt", flag])
+        Apiserver::run(&["--embedded-storage=memory", "--peer-ca-file=ca.crt", flag])
             .await
             .assert_failure(reason);
     }

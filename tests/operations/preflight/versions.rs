@@ -93,7 +93,7 @@ async fn way_back_lists_the_objects_flags_and_requests_that_the_older_version_la
     };
 
     let unknown_gate = "InPlacePodVerticalScalingInitContainers; Kubernetes 1.35 has no such gate";
-    assert_messages(&check(&["--to-version=1.35"]).await, "error", &[unknown_gate]);
+    assert_messages(&check(&["--to-version=1.35"]).await, "error", &[unknown_gate, "were not checked"]);
 
     installation.write_manifest(&[], &image);
     let back = check(&["--to-version=1.35"]).await;

@@ -251,7 +251,7 @@ fn wrong_machines_are_refused() {
         ("10.0.0.1 fd00::1", "IP families"),
         ("10.0.0.256", "mistyped IP address"),
         ("../a", "expected one IP address"),
-        ("10.0.0.1,10.0.0.2", "expected one IP address"),
+        ("10.0.0.1,,10.0.0.2", "a name is missing"),
         ("10.100.0.1", "within the range"),
         ("0.0.0.0", "can't connect"),
         ("10.0.0.1 --controllers false", "multiple times"),
