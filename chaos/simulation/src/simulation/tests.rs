@@ -38,13 +38,29 @@ fn run_for(simulation: &mut Simulation, time: u64) {
 }
 
 #[test]
-fn dead_leader_is_replaced_soon_after_an_election_timeout() {
+fn dead_leader_is_replaced_within_half_an_election_timeout() {
     let (_simulated, mut simulation) = settled(MEMBERS);
 
     simulation.shut_down(simulation.leader().unwrap());
-    run_for(&mut simulation, ELECTION * 14 / 10);
+    run_for(&mut simulation, ELECTION / 2);
 
     assert!(simulation.leader().is_some());
+    assert_eq!(simulation.violations, Vec::<String>::new());
+}
+
+#[test]
+fn frozen_leader_is_replaced_soon_after_an_election_timeout() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    let frozen = simulation.leader().unwrap();
+
+    simulation.hosts[frozen].pause(false);
+    run_for(&mut simulation, ELECTION * 14 / 10);
+
+    // The frozen member still believes that it leads.
+    let mut others = (0..HOSTS)
+        .filter(|address| *address != frozen)
+        .filter_map(|address| simulation.hosts[address].node());
+    assert!(others.any(|node| node.leadership().is_leader));
     assert_eq!(simulation.violations, Vec::<String>::new());
 }
 
