@@ -8,7 +8,9 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DurationError {
     /// It has no known form.
-    #[error("expected a duration with its units from large to small, such as 90s, 1h30m, 1d12h or '2 weeks'")]
+    #[error(
+        "expected whole numbers without commas, and lower-case units from large to small, such as 90s, 1h30m, 1d12h or '2 weeks'"
+    )]
     Syntax,
     /// It has a minus sign, or ends with `ago`.
     #[error("a duration can't be negative or end with `ago`; write it as 90s or 1h30m")]
@@ -30,8 +32,8 @@ pub fn parse(text: &str) -> Result<Duration, DurationError> {
     if text == "0" {
         return Ok(Duration::ZERO);
     }
-    // The parser would read the time `14:00:00` as 14 hours.
-    if text.contains(':') {
+    // The parser would read the time `14:00:00` as 14 hours, and `8,760h` as less than nine.
+    if text.contains([':', ',']) {
         return Err(DurationError::Syntax);
     }
 
@@ -74,7 +76,7 @@ mod tests {
 
     #[test]
     fn nothing_is_read_as_something_else() {
-        for text in ["", "60", "14:00", "14:00:00", "1M", "5m3", "1h-2h", "99999999999999999999d"] {
+        for text in ["", "60", "14:00", "14:00:00", "8,760h", "1M", "5m3", "1h-2h", "99999999999999999999d"] {
             assert_eq!(parse(text), Err(DurationError::Syntax), "{text}");
         }
         assert_eq!(parse("-5m"), Err(DurationError::Negative));

@@ -9,9 +9,12 @@ use std::path::Path;
 /// Size from which a file is refused, so that a wrong path such as `/dev/zero` can't use up the memory.
 const BYTES_MAX: u64 = 512 << 20;
 
+/// The first byte of a certificate, a key or a revocation list in DER.
+const DER_SEQUENCE: u8 = 0x30;
+
 /// Bytes that are not valid in their encoding. The error quotes none of them, because the file may be secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} is neither UTF-8 nor UTF-16; save the file as UTF-8")]
+#[error("line {line} is neither UTF-8 nor UTF-16 with a byte order mark; save the whole file as UTF-8")]
 pub struct NotText {
     line: usize,
 }
@@ -24,14 +27,19 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
     decode(&read_bounded(path.as_ref())?).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
 }
 
-/// Like [`read`], for formats that allow other bytes. A file that is no text is returned as it is, such as a certificate
-/// in DER, or one in PEM with a comment in Latin-1.
+/// Like [`read`], for formats that allow other bytes. A file in DER is returned as it is, and so is one in an encoding of
+/// single bytes, such as PEM with a comment in Latin-1.
 ///
 /// # Errors
-/// If the file can't be read, or is too large.
+/// If the file can't be read, is too large, or is neither of these nor text.
 pub fn read_text_or_bytes(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     let bytes = read_bounded(path.as_ref())?;
-    Ok(decode(&bytes).map_or(bytes, String::into_bytes))
+    let is_der = matches!(bytes[..], [DER_SEQUENCE, length, ..] if length > 0);
+    match decode(&bytes) {
+        Ok(text) => Ok(text.into_bytes()),
+        Err(_) if is_der || !bytes.contains(&0) => Ok(bytes),
+        Err(error) => Err(io::Error::new(ErrorKind::InvalidData, error)),
+    }
 }
 
 /// Like [`read`], for bytes that come from elsewhere, such as the standard input.
@@ -48,11 +56,12 @@ pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
 /// Like [`decode`], but invalid bytes become U+FFFD, and the error is returned beside the text.
 pub fn decode_lossy(bytes: &[u8]) -> (String, Option<NotText>) {
     let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
-    let error = has_errors.then(|| {
-        let valid = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
-        NotText { line: valid.split('\n').count() }
-    });
-    (text.replace("\r\n", "\n"), error)
+    // UTF-16 without a byte order mark, or after UTF-8, is valid UTF-8 with many NULs.
+    let is_invalid = |letter| letter == '\0' || (has_errors && letter == char::REPLACEMENT_CHARACTER);
+    let error = text.split_once(is_invalid).map(|(valid, _)| NotText { line: valid.split('\n').count() });
+
+    // Files that were joined keep their byte order marks.
+    (text.replace("\r\n", "\n").replace("\n\u{feff}", "\n"), error)
 }
 
 fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
@@ -85,5 +94,11 @@ mod tests {
     fn other_encoding_is_named_with_its_line() {
         assert_eq!(decode(b"a\r\nb\n\xe9\n"), Err(NotText { line: 3 }));
         assert_eq!(decode(b"\xff\xfea"), Err(NotText { line: 1 }));
+        assert_eq!(decode(b"a\nb\0\n\0"), Err(NotText { line: 2 }));
+    }
+
+    #[test]
+    fn joined_files_lose_each_byte_order_mark() {
+        assert_eq!(decode("\u{feff}a\r\n\u{feff}b\r\n".as_bytes()).unwrap(), "a\nb\n");
     }
 }

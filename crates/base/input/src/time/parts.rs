@@ -46,12 +46,21 @@ pub(super) struct Parts {
     zone_name: Option<String>,
 }
 
+/// How a time of day follows what is before it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Written {
+    Apart,
+    /// As in `2026-12-28T03:00`.
+    AfterT,
+}
+
 impl FromStr for Parts {
     type Err = TimeError;
 
     fn from_str(text: &str) -> Result<Parts, TimeError> {
+        let is_separator = |letter: char| letter.is_whitespace() || letter == ',';
         let mut parts = Parts::default();
-        for word in text.to_uppercase().split([' ', '\t', ',']).filter(|word| !word.is_empty()) {
+        for word in text.to_uppercase().split(is_separator).filter(|word| !word.is_empty()) {
             parts.add_word(word)?;
         }
 
@@ -87,7 +96,7 @@ impl Parts {
                 offset => set(&mut self.offset, offset),
             },
             [b'0'..=b'9', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9', b'-', ..] => self.add_date(word),
-            [b'0'..=b'9', ..] => self.add_time(word),
+            [b'0'..=b'9', ..] => self.add_time(word, Written::Apart),
             _ if !word.bytes().all(|byte| byte.is_ascii_alphabetic()) => Err(TimeError::Syntax),
             _ => match (named(["%b", "%B"]).and_then(|name| name.month()), named(["%a", "%A"])) {
                 (Some(month), _) => set(&mut self.month, month),
@@ -106,11 +115,11 @@ impl Parts {
         set(&mut self.year, number(year)?)?;
         set(&mut self.month, number(month)?)?;
         set(&mut self.day, number(day)?)?;
-        time.map_or(Ok(()), |time| self.add_time(time))
+        time.map_or(Ok(()), |time| self.add_time(time, Written::AfterT))
     }
 
     /// Adds `3:00` or `03:00:07.25`, which a zone may follow without a space.
-    fn add_time(&mut self, word: &str) -> Result<(), TimeError> {
+    fn add_time(&mut self, word: &str, written: Written) -> Result<(), TimeError> {
         let is_of_zone = |letter: char| !letter.is_ascii_digit() && !":.".contains(letter);
         let (clock, zone) = word.split_at(word.find(is_of_zone).unwrap_or(word.len()));
         let is_clock =
@@ -118,9 +127,9 @@ impl Parts {
         let time = ["%H:%M:%S%.f", "%H:%M"].into_iter().find_map(|form| Time::strptime(form, clock).ok());
         set(&mut self.time, time.filter(|_| is_clock(clock)).ok_or(TimeError::Syntax)?)?;
 
-        // `09:00-10:00` could be a time in Hawaii. Programs print a date and the seconds before an offset, and none after it.
-        let is_as_printed =
-            self.day.is_some() && clock.matches(':').count() == 2 && zone.matches(':').count() < 2;
+        // `09:00-10:00` could be a time in Hawaii. Only ISO 8601 and RFC 3339 put an offset there, so the date must be complete.
+        let is_rfc_3339 = self.year.is_some() && clock.matches(':').count() == 2;
+        let is_as_printed = (written == Written::AfterT || is_rfc_3339) && zone.matches(':').count() < 2;
         if zone.starts_with('–') || (zone.starts_with('-') && !is_as_printed) {
             return Err(TimeError::Period);
         }
@@ -175,12 +184,13 @@ impl Parts {
         self.offset.or(of_name.map(|(_, hours)| Offset::constant(*hours)))
     }
 
-    /// A date without a year, as journalctl prints it, is the most recent one.
+    /// A date without a year, as journalctl prints it, is of this year. Only a date over half a year ahead is of the last one,
+    /// so that a slip such as tomorrow's date does not reach back a whole year.
     fn date(&self, today: Date) -> Option<Date> {
         let (Some(month), Some(day)) = (self.month, self.day) else {
             return today.checked_sub(self.days_ago?.days()).ok();
         };
-        let recent_year = today.year() - i16::from((month, day) > (today.month(), today.day()));
+        let recent_year = today.year() - i16::from(month > today.month() + 6);
         let date = Date::new(self.year.unwrap_or(recent_year), month, day).ok()?;
         self.weekday.is_none_or(|weekday| weekday == date.weekday()).then_some(date)
     }

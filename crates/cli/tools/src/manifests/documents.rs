@@ -9,8 +9,6 @@ use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
 use serde::de::IgnoredAny;
 
-const BYTE_ORDER_MARK: char = '\u{feff}';
-
 /// The objects of a source, with the items of lists in place of the lists.
 pub(super) fn objects(name: &str, bytes: &[u8]) -> Result<Vec<Manifest>, ManifestError> {
     // kubectl replaces invalid bytes too. They are often in a comment of a file in Latin-1.
@@ -91,12 +89,10 @@ impl JsonPrefix {
     }
 }
 
-/// kubectl splits a file at `---` before it parses it. So a comment needs no space after the separator, and each
-/// document may start with a byte order mark, as concatenated files do.
+/// kubectl splits a file at `---` before it parses it. So a comment needs no space after the separator.
 fn with_yaml_separators(text: &str) -> String {
     let mut yaml = String::with_capacity(text.len());
     for line in text.split_inclusive('\n') {
-        let line = line.trim_start_matches(BYTE_ORDER_MARK);
         match line.strip_prefix("---#") {
             Some(comment) => yaml.extend(["--- #", comment]),
             None => yaml.push_str(line),
