@@ -1,6 +1,6 @@
 //! Times as people type them, or copy them from `date`, journalctl, Helm, kubectl and logs.
 //!
-//! A text is an age (`20m`, `2 days ago`), a Unix time, or the [parts](parts) of a date and a time in any order. Every word
+//! A text is an age (`20m`, `2 days ago`), a Unix time, or the parts of a date and a time in any order. Every word
 //! must have a meaning, so no text is read in part. What a text leaves out is taken from the most recent time that fits.
 
 mod parts;
