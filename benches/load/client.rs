@@ -130,7 +130,8 @@ impl Client {
 
     /// Returns another client on the same connection.
     pub(crate) fn share(&self) -> Client {
-        let (connection, headers) = (Arc::clone(&self.connection), Arc::clone(&self.headers));
+        let connection = Arc::clone(&self.connection);
+        let headers = Arc::clone(&self.headers);
         Client { connection, headers, last_server: self.last_server }
     }
 

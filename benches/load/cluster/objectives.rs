@@ -127,7 +127,8 @@ impl Recorder {
     pub(super) fn report(&self, measured: &mut Measured) {
         let mut kinds = BTreeMap::new();
         for ((scope, name), latencies) in self.latencies.lock().iter() {
-            let (count, percentiles) = (latencies.count(), latencies.percentiles());
+            let count = latencies.count();
+            let percentiles = latencies.percentiles();
             let meets_objective = scope.objective().map(|objective| latencies.quantile(0.99) <= objective);
             let verdict = match scope.objective().zip(meets_objective) {
                 Some((objective, true)) => format!("  meets the objective of {objective:?}"),

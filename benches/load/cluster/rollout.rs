@@ -70,7 +70,8 @@ impl Rollouts {
         }
 
         let mut pod_watch = JoinSet::new();
-        let (operator, pods) = (Arc::clone(&cluster.operator), Target::Informer(BOUND_PODS.to_owned()));
+        let operator = Arc::clone(&cluster.operator);
+        let pods = Target::Informer(BOUND_PODS.to_owned());
         pod_watch.spawn(watch::start(operator, pods, "0".to_owned(), Kubelets::new(cluster)).await?);
 
         let deployments = (args.nodes * args.pods_per_node).div_ceil(REPLICAS);

@@ -4,7 +4,8 @@ use super::results::{Line, Results, number};
 use pintle_plot::{Bar, Bars};
 
 pub(super) fn svg(results: &Results) -> String {
-    let (first, last) = (&results.labels[0], &results.labels[results.labels.len() - 1]);
+    let first = &results.labels[0];
+    let last = &results.labels[results.labels.len() - 1];
     let explanation =
         "A longer bar is a larger saving. Times are the CPU time of all server processes for one operation.";
 

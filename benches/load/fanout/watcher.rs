@@ -67,7 +67,7 @@ impl Subscriber for Watcher {
         let Some(version) = self.parse_version(version) else { return };
         let Shared { ledger, meter, .. } = &*self.shared;
 
-        // Under the lock, so that whoever sees the new position also finds the event counted.
+        // Under the lock, so that a task that sees the new position also finds the event counted.
         let mut position = self.position.lock();
         if position.advance(stamp, version, ledger) {
             meter.took(

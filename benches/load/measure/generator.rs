@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 const TICK: Duration = Duration::from_millis(10);
-/// A delay that is never held against the generator: schedulers cause it on a machine that is not busy.
+/// The generator has kept up if its delay is at most this: schedulers cause it on a machine that is not busy.
 const DELAY_NORMAL: Duration = Duration::from_millis(10);
 /// Share of its cores from which a process counts as saturated.
 pub(super) const SATURATED: f64 = 0.9;
