@@ -237,9 +237,15 @@ async fn the_last_member_offers_its_leadership_to_nobody() {
     node.put(put("key", "before")).await.unwrap();
     let before = node.leadership();
 
-    cluster.cut_off(leader);
+    // The followers are gone. If they were only cut off from the leader, they would elect one of their own.
+    let followers = [(leader + 1) % 3, (leader + 2) % 3];
+    for follower in followers {
+        cluster.transport.leave(cluster.id(follower));
+    }
     node.resign().await;
-    cluster.transport.heal();
+    for follower in followers {
+        cluster.transport.join(cluster.nodes[follower].clone());
+    }
 
     // A leader that has begun a transfer accepts no more writes in its term.
     node.put(put("key", "after")).await.unwrap();

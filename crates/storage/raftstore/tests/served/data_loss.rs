@@ -2,7 +2,7 @@
 
 use super::members::{self, Members};
 use crate::fixtures::{TIMEOUT, count_keys, failure, get, options, put};
-use crate::{contents_below, copy_directory};
+use crate::{contents_below, copy_directory, files_below};
 use pintle_raftstore::node::recovery::CONSENT_FILE;
 use pintle_raftstore::node::{DataDirError, FatalError, Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
@@ -208,6 +208,7 @@ async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
 
     // It remembers that, and no longer counts for the quorum.
     members.stop(follower).await;
+    await_closed(&path).await;
     let before = contents_below(&path);
     let error = start_error(&members, follower, |_| {}).await;
     assert!(
@@ -222,6 +223,14 @@ async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
     members.await_rejoin(follower).await;
     assert_ne!(members.id(follower), old);
     assert_eq!(count_keys(members.node(follower), get("key")).await, 1);
+}
+
+/// Waits until no file of a stopped member is locked. sled's threads still write for a moment after a member has stopped.
+async fn await_closed(directory: &std::path::Path) {
+    let is_unlocked = |path: &std::path::PathBuf| {
+        fs::File::open(path).is_ok_and(|file| file.try_lock().is_ok() && file.unlock().is_ok())
+    };
+    eventually!(files_below(directory).iter().all(is_unlocked)).await;
 }
 
 async fn announced(count: usize) -> Members {
@@ -247,6 +256,7 @@ async fn an_empty_directory_or_log_replaces_its_member_only_when_it_is_told_to_a
     for emptied in [path.join("log"), path.clone(), path.join("log")] {
         let old = members.id(lost);
         members.stop(lost).await;
+        await_closed(&path).await;
         let volume = tempfile::tempdir_in(path.parent().unwrap()).unwrap();
         fs::rename(&emptied, volume.path()).unwrap();
 
