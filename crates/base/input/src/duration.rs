@@ -9,9 +9,14 @@ use std::time::Duration;
 pub enum DurationError {
     /// It has no known form.
     #[error(
-        "expected whole numbers without commas, and lower-case units from large to small, such as 90s, 1h30m, 1d12h or '2 weeks'"
+        "expected lower-case units from large to small, and whole days, such as 90s, 1.5h, 1h30m, 1d12h or '2 weeks'"
     )]
     Syntax,
+    /// A comma or a point may separate thousands.
+    #[error(
+        "a number has no comma, and at most two digits after a point, because 1,440 and 1.440 have two readings; write 1440m or 1.5h"
+    )]
+    Separator,
     /// It has a minus sign, or ends with `ago`.
     #[error("a duration can't be negative or end with `ago`; write it as 90s or 1h30m")]
     Negative,
@@ -32,12 +37,17 @@ pub fn parse(text: &str) -> Result<Duration, DurationError> {
     if text == "0" {
         return Ok(Duration::ZERO);
     }
-    // The parser would read the time `14:00:00` as 14 hours, and `8,760h` as less than nine.
-    if text.contains([':', ',']) {
+    // The parser would read the time `14:00:00` as 14 hours.
+    if text.contains(':') {
         return Err(DurationError::Syntax);
     }
 
     let span = SpanParser::new().parse_span(text).map_err(|_| DurationError::Syntax)?;
+    let is_short = |fraction: &str| fraction.bytes().take_while(u8::is_ascii_digit).count() <= 2;
+    if text.contains(',') || !text.split('.').skip(1).all(is_short) {
+        return Err(DurationError::Separator);
+    }
+
     let signed =
         span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| DurationError::Calendar)?;
     Duration::try_from(signed).map_err(|_| DurationError::Negative)
@@ -76,8 +86,11 @@ mod tests {
 
     #[test]
     fn nothing_is_read_as_something_else() {
-        for text in ["", "60", "14:00", "14:00:00", "8,760h", "1M", "5m3", "1h-2h", "99999999999999999999d"] {
+        for text in ["", "60", "14:00", "14:00:00", "1.5d", "1M", "5m3", "1h-2h", "99999999999999999999d"] {
             assert_eq!(parse(text), Err(DurationError::Syntax), "{text}");
+        }
+        for text in ["8,760h", "8.760h", "1,5h"] {
+            assert_eq!(parse(text), Err(DurationError::Separator), "{text}");
         }
         assert_eq!(parse("-5m"), Err(DurationError::Negative));
         assert_eq!(parse("5m ago"), Err(DurationError::Negative));

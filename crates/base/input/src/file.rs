@@ -14,7 +14,9 @@ const DER_SEQUENCE: u8 = 0x30;
 
 /// Bytes that are not valid in their encoding. The error quotes none of them, because the file may be secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} is neither UTF-8 nor UTF-16 with a byte order mark; save the whole file as UTF-8")]
+#[error(
+    "line {line} is neither UTF-8 nor UTF-16 with a byte order mark, or the file mixes encodings; save the whole file as UTF-8"
+)]
 pub struct NotText {
     line: usize,
 }
@@ -55,13 +57,19 @@ pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
 
 /// Like [`decode`], but invalid bytes become U+FFFD, and the error is returned beside the text.
 pub fn decode_lossy(bytes: &[u8]) -> (String, Option<NotText>) {
-    let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
-    // UTF-16 without a byte order mark, or after UTF-8, is valid UTF-8 with many NULs.
-    let is_invalid = |letter| letter == '\0' || (has_errors && letter == char::REPLACEMENT_CHARACTER);
-    let error = text.split_once(is_invalid).map(|(valid, _)| NotText { line: valid.split('\n').count() });
-
+    let (text, encoding, has_errors) = encoding_rs::UTF_8.decode(bytes);
     // Files that were joined keep their byte order marks.
-    (text.replace("\r\n", "\n").replace("\n\u{feff}", "\n"), error)
+    let text = text.replace("\r\n", "\n").replace("\n\u{feff}", "\n");
+
+    let is_valid = |line: &str| {
+        // UTF-16 without a byte order mark, or after UTF-8, is valid UTF-8 with many NULs.
+        let has_invalid = line.contains('\0') || (has_errors && line.contains(char::REPLACEMENT_CHARACTER));
+        // Nearly all bytes are valid UTF-16, so a line that `echo` has appended shows only as one without ASCII.
+        let is_appended = encoding != encoding_rs::UTF_8 && line.starts_with(|first: char| !first.is_ascii());
+        !has_invalid && !is_appended
+    };
+    let error = text.split('\n').position(|line| !is_valid(line)).map(|index| NotText { line: index + 1 });
+    (text, error)
 }
 
 fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
@@ -95,6 +103,18 @@ mod tests {
         assert_eq!(decode(b"a\r\nb\n\xe9\n"), Err(NotText { line: 3 }));
         assert_eq!(decode(b"\xff\xfea"), Err(NotText { line: 1 }));
         assert_eq!(decode(b"a\nb\0\n\0"), Err(NotText { line: 2 }));
+    }
+
+    #[test]
+    fn other_encoding_after_utf_16_is_refused() {
+        let units = || "\u{feff}first,user,1\r\n".encode_utf16();
+        let little_endian = Vec::from_iter(units().flat_map(u16::to_le_bytes));
+        let big_endian = Vec::from_iter(units().flat_map(u16::to_be_bytes));
+
+        for appended in [&b"second,user,2\n"[..], &big_endian] {
+            assert_eq!(decode(&[&little_endian, appended].concat()), Err(NotText { line: 2 }));
+        }
+        assert_eq!(decode(&little_endian.repeat(2)).unwrap(), "first,user,1\n".repeat(2));
     }
 
     #[test]

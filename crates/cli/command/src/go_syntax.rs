@@ -17,6 +17,7 @@ pub fn bool(text: &str) -> Option<bool> {
 /// # Errors
 /// The parse error in Go's words, or that the duration is negative.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let nanos = time::Duration::parse(text).map_err(|error| error.to_string())?.nanos();
+    let explain = |error| format!("{error}; expected a duration without days, such as 30s or 1h15m");
+    let nanos = time::Duration::parse(text).map_err(explain)?.nanos();
     u64::try_from(nanos).map(Duration::from_nanos).map_err(|_| format!("{text} is negative"))
 }

@@ -1,8 +1,9 @@
 //! Times as people type them, or copy them from `date`, journalctl, Helm, kubectl and logs.
 //!
-//! A text is an age (`20m`, `2 days ago`), a Unix time, or the parts of a date and a time in any order. Every word
-//! must have a meaning, so no text is read in part. What a text leaves out is taken from the most recent time that fits.
+//! A text is an age (`20m`, `2 days ago`), a Unix time, or has one of a few formats from its start to its end. What a
+//! format leaves out is taken from the most recent time that fits.
 
+mod formats;
 mod parts;
 #[cfg(test)]
 mod tests;
@@ -33,7 +34,7 @@ enum Form {
 pub enum TimeError {
     /// It has no known form.
     #[error(
-        "expected a time in English, such as 2026-12-28T03:00:00Z, '2026-12-28 03:00', 'today 03:00', 03:00 or '10m ago'"
+        "expected a time such as 2026-12-28T03:00:00Z, '2026-12-28 03:00', 'Dec 28 03:00', 'today 03:00' or 03:00, or an age with lower-case units, such as 10m or 1h30m"
     )]
     Syntax,
     /// It is an age with an unusable duration.
@@ -116,7 +117,7 @@ impl FromStr for TypedTime {
         let age = text.strip_suffix("ago");
         match duration::parse(age.unwrap_or(text)) {
             Ok(age) => Ok(TypedTime(Form::Age(age))),
-            Err(DurationError::Syntax) if age.is_none() => Ok(TypedTime(Form::Parts(text.parse()?))),
+            Err(DurationError::Syntax) if age.is_none() => Ok(TypedTime(Form::Parts(formats::parse(text)?))),
             Err(error) => Err(TimeError::Age(error)),
         }
     }
