@@ -60,7 +60,36 @@ pub struct NoCertificate {
     pub cause: String,
 }
 
+/// Error of a file of which only a part can be used. It quotes nothing of the file.
+#[derive(Debug, thiserror::Error)]
+pub enum NotWhole {
+    /// No part can be used.
+    #[error(transparent)]
+    Empty(#[from] NoCertificate),
+    /// A block is intact, but its content is not.
+    #[error("invalid certificate: {0}")]
+    Invalid(Error),
+    /// A block is damaged, or has another label.
+    #[error(
+        "a certificate is damaged; each needs a line BEGIN CERTIFICATE and a line END CERTIFICATE of its own, not \
+         indented, with only base64 between them"
+    )]
+    Damaged,
+}
+
 impl CertificateFile {
+    /// Reads all certificates of a file, for a command whose result would be wrong without one of them.
+    ///
+    /// # Errors
+    /// [`NotWhole`].
+    pub fn whole(text: &[u8]) -> Result<Vec<Certificate>, NotWhole> {
+        match CertificateFile::chain(text)? {
+            CertificateFile { invalid: Some(error), .. } => Err(NotWhole::Invalid(error)),
+            CertificateFile { skipped: 1.., .. } => Err(NotWhole::Damaged),
+            CertificateFile { certificates, .. } => Ok(certificates),
+        }
+    }
+
     /// Reads a CA bundle. Blocks with headers or another label are only used if it has no usual ones: etcd
     /// trusts them, kube-apiserver does not.
     ///

@@ -23,7 +23,7 @@ mod subject;
 mod timestamp;
 
 pub use alt_names::{AltNames, is_domain};
-pub use bundle::{CertificateFile, NoCertificate, root_certificates};
+pub use bundle::{CertificateFile, NoCertificate, NotWhole, root_certificates};
 pub use certificate::Certificate;
 pub use error::Error;
 pub use extensions::{BasicConstraints, Extensions, NameConstraints, Network, Subtrees};

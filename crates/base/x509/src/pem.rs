@@ -172,8 +172,6 @@ pub(crate) fn flaw(text: &[u8]) -> Option<&'static str> {
 
     if text.trim_ascii().is_empty() {
         Some("it is empty")
-    } else if text.starts_with(b"\xff\xfe") || text.starts_with(b"\xfe\xff") {
-        Some("it is UTF-16 with a byte order mark, but PEM is ASCII")
     } else if text.starts_with(b"\xef\xbb\xbf-") {
         Some("a byte order mark precedes its first PEM block")
     } else if matches!(text, [0x30, 0x80..=0x84, ..]) || matches!(text, [0x30, _, 0x02 | 0x30, ..]) {
@@ -190,11 +188,14 @@ pub(crate) fn flaw(text: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Number of BEGIN markers whose label ends with `suffix`, whether or not their blocks can be read.
+/// Number of blocks whose label ends with `suffix`, whether or not they can be read. A cut block has only one of its markers.
 pub fn count_markers(text: &[u8], suffix: &str) -> usize {
     let text = String::from_utf8_lossy(text);
-    let labels = text.split("-----BEGIN ").skip(1).filter_map(|rest| rest.split('-').next());
-    labels.filter(|label| label.ends_with(suffix)).count()
+    let count = |marker| {
+        let labels = text.split(marker).skip(1).filter_map(|rest| rest.split('-').next());
+        labels.filter(|label| label.ends_with(suffix)).count()
+    };
+    count("-----BEGIN ").max(count("-----END "))
 }
 
 /// Block without headers.

@@ -3,7 +3,7 @@
 use crate::samples;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use pintle_x509::pem::{self, CERTIFICATE};
-use pintle_x509::{CertificateFile, PrivateKey, root_certificates};
+use pintle_x509::{CertificateFile, NotWhole, PrivateKey, root_certificates};
 
 /// Certificate whose base64 has padding.
 fn certificate() -> String {
@@ -28,6 +28,19 @@ fn damaged_blocks_do_not_spoil_a_bundle() {
             let file = CertificateFile::bundle(text.as_bytes()).unwrap();
             assert_eq!((file.certificates.len(), file.skipped, file.invalid), (1, 1, None), "{text}");
         }
+    }
+}
+
+#[test]
+fn file_is_used_whole_or_refused() {
+    let good = certificate();
+    assert_eq!(CertificateFile::whole(good.repeat(2).as_bytes()).unwrap().len(), 2);
+
+    let indented = format!("  {}", good.replace('\n', "\n  "));
+    let glued = good.trim_end().repeat(2);
+    for damaged in [&good[..150], &good[150..], &indented, &glued] {
+        let error = CertificateFile::whole(format!("{good}{damaged}").as_bytes()).unwrap_err();
+        assert!(matches!(error, NotWhole::Damaged), "{damaged}");
     }
 }
 

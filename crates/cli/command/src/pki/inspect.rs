@@ -29,11 +29,7 @@ pub struct CertificateInfo {
 /// # Errors
 /// If the file contains no certificate, or one that can't be parsed.
 pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateInfo>, String> {
-    let file = CertificateFile::chain(pem).map_err(|error| error.to_string())?;
-    if let Some(error) = file.invalid {
-        return Err(format!("invalid certificate: {error}"));
-    }
-    file.certificates.iter().map(info).collect()
+    CertificateFile::whole(pem).map_err(|error| error.to_string())?.iter().map(info).collect()
 }
 
 /// Whether one of the CAs in `authorities` has signed the first certificate in `chain`. Both are in PEM.

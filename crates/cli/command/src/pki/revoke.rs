@@ -221,14 +221,8 @@ fn certificates(path: &Path, content: &[u8]) -> Result<Vec<Certificate>, Failure
         return Ok(vec![certificate]);
     }
 
-    let help = CERTIFICATE_HELP;
-    let file = CertificateFile::chain(content).map_err(|error| invalid(path, &error, help))?;
-
-    // Otherwise the next certificate of a chain, an intermediate CA, would be revoked.
-    if file.skipped > 0 {
-        return Err(invalid(path, &"a certificate is damaged", help));
-    }
-    Ok(file.certificates)
+    // After a damaged certificate, the next one of a chain, an intermediate CA, would be revoked.
+    CertificateFile::whole(content).map_err(|error| invalid(path, &error, CERTIFICATE_HELP))
 }
 
 fn damaged(path: &Path, error: &pintle_x509::Error) -> Failure {
