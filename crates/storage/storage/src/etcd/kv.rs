@@ -234,7 +234,8 @@ impl Etcd {
     pub(super) async fn scan_range(&self, range: KeyRange, revision: Revision) -> Result<Option<ScanStream>> {
         let request = scan_request(&range, revision);
         let send = |session: &Session, request| {
-            let (mut scan, member) = (session.scan.clone(), session.member());
+            let mut scan = session.scan.clone();
+            let member = session.member();
             async move {
                 // With TLS, etcd sends the headers of a successful call, and "unknown service" in the
                 // trailers.

@@ -257,7 +257,8 @@ async fn watch_and_read_leave_a_frozen_member_before_any_timeout() {
     let options =
         Options::new([format!("http://{}", listener.local_addr().unwrap()), format!("http://{other}")]);
     let client = new_client(Options { call_timeout: HOUR, lag_timeout: HOUR, ..options });
-    let (address, freeze) = (frozen.address(), Notify::new());
+    let address = frozen.address();
+    let freeze = Notify::new();
 
     let steps = async {
         // The other member starts later, so that the watch begins on the first.

@@ -72,11 +72,9 @@ impl Candidates {
         let candidate = Candidate { cluster, id, first, last: revision, reported: now };
         self.by_member.insert(member, candidate);
 
-        // An empty member does not confirm itself under a second name.
-        let support = self.agreeing(&candidate).count();
-        let ids: BTreeSet<u64> = self.agreeing(&candidate).map(|other| other.id).collect();
-        let aliases = if needs_majority(revision) { support - ids.len() } else { 0 };
-        if 2 * (support - aliases) > self.endpoints - aliases {
+        // A member does not confirm itself under a second name.
+        let aliases = self.agreeing(&candidate).count() - self.support(&candidate);
+        if 2 * self.support(&candidate) > self.endpoints - aliases {
             return Some(Choice::Majority);
         }
 
@@ -85,14 +83,19 @@ impl Candidates {
             return None;
         }
 
-        let rank = |candidate: &Candidate| (self.agreeing(candidate).count(), candidate.last);
+        let rank = |candidate: &Candidate| (self.support(candidate), candidate.last);
         if self.by_member.values().any(|other| rank(other) > rank(&candidate)) {
             return None;
         }
         Some(Choice::BestAvailable)
     }
 
-    /// The members with the history of this one.
+    /// Number of different members with the history of this one.
+    fn support(&self, candidate: &Candidate) -> usize {
+        BTreeSet::from_iter(self.agreeing(candidate).map(|other| other.id)).len()
+    }
+
+    /// The reports of all endpoints with the history of this one.
     fn agreeing(&self, candidate: &Candidate) -> impl Iterator<Item = &Candidate> {
         self.by_member.values().filter(|other| {
             other.cluster == candidate.cluster
@@ -145,12 +148,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn empty_member_under_two_names_counts_once() {
-        let empty = Revision::new(EMPTY_REVISION);
-        for (endpoints, expected) in [(3, None), (2, Some(Choice::Majority))] {
-            let mut candidates = Candidates::new(endpoints);
-            assert_eq!(candidates.report(0, (7, 1), empty), None);
-            assert_eq!(candidates.report(1, (7, 1), empty), expected);
+    async fn member_under_two_names_counts_once() {
+        for revision in [EMPTY_REVISION, 100].map(Revision::new) {
+            for (endpoints, expected) in [(3, None), (2, Some(Choice::Majority))] {
+                let mut candidates = Candidates::new(endpoints);
+                assert_eq!(candidates.report(0, (7, 1), revision), None);
+                assert_eq!(candidates.report(1, (7, 1), revision), expected);
+            }
         }
     }
 }

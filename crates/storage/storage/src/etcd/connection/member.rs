@@ -12,9 +12,6 @@ use crate::dial::Endpoint;
 
 /// How long other members are preferred after a failed call.
 pub(super) const SUSPECT_TIME: Duration = Duration::from_secs(2);
-/// Time without any response to calls after which new calls prefer other members. Unlike a [verdict](super::verdict), that
-/// moves no work: the member may be busy with these very calls.
-const RESPONSE_TIME_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(in crate::etcd) struct Member {
@@ -119,10 +116,9 @@ impl Member {
         self.state.lock().progress
     }
 
-    /// For how long it has not responded, beyond [`RESPONSE_TIME_MAX`].
-    pub(super) fn overdue(&self) -> Duration {
-        let waited = self.state.lock().unanswered_since.map(|since| since.elapsed());
-        waited.unwrap_or_default().saturating_sub(RESPONSE_TIME_MAX)
+    /// Time since the start of the first call after its last response.
+    pub(super) fn unanswered_for(&self) -> Duration {
+        self.state.lock().unanswered_since.map(|since| since.elapsed()).unwrap_or_default()
     }
 
     pub(super) fn is_suspect(&self) -> bool {

@@ -189,15 +189,7 @@ impl Pool {
                 let forwards = purpose == Purpose::Write && !is_leader;
                 let needs_heartbeats = purpose == Purpose::Call && is_leader && count <= SMALL_CLUSTER;
 
-                // During an election the others fail or wait too, but the lost leader was silent first.
-                let rank = (
-                    session.verdict(),
-                    member.overdue(),
-                    member.is_suspect(),
-                    forwards,
-                    load,
-                    needs_heartbeats,
-                );
+                let rank = (session.verdict(), member.is_suspect(), forwards, load, needs_heartbeats);
                 Some((rank, session))
             })
             .min_by_key(|(rank, _)| *rank)
@@ -212,9 +204,9 @@ impl Pool {
             let verdict = self.members[member].session().map_or(Verdict::Fit, |session| session.verdict());
             let has_better = || {
                 self.connected(Purpose::Call, tried)
-                    .is_some_and(|other| other.verdict() == Verdict::Fit && !self.member(&other).is_suspect())
+                    .is_some_and(|other| !other.verdict().is_unfit() && !self.member(&other).is_suspect())
             };
-            if verdict != Verdict::Fit && has_better() {
+            if verdict.is_unfit() && has_better() {
                 let state = if verdict == Verdict::Silent { "silent" } else { "lagging" };
                 return Reason::Unavailable(format!("the etcd member is {state}").into());
             }

@@ -1,5 +1,5 @@
 //! The verdict about a connected member, and the task that reaches it. Calls choose their member by it, and all work that
-//! can be repeated leaves an unfit member at once: reads, scans and watches.
+//! can be repeated leaves a lagging or silent member at once: reads, scans and watches.
 //!
 //! No guarantee depends on a verdict. A wrong one only moves work that could have stayed.
 
@@ -12,12 +12,14 @@ use pintle_retry::next_tick;
 use pintle_wire::etcdserverpb::StatusRequest;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::member::Member;
 use super::pool::Pool;
 use super::session::Session;
 
 /// Time after which a quiet member with open calls or watches is asked for its status.
 const QUIET_MAX: Duration = Duration::from_millis(250);
 /// Time in which a member that was asked must send any byte. It need not be the response, which may wait behind a large one.
+/// A member that responds to none of its calls for as long is busy.
 const SILENCE_MAX: Duration = Duration::from_millis(500);
 /// Number of comparisons of revisions within the lag timeout.
 const CHECKS_PER_TIMEOUT: u32 = 3;
@@ -26,11 +28,20 @@ const CHECKS_PER_TIMEOUT: u32 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     Fit,
+    /// It sends, but responds to no call. New calls prefer other members. Its work stays, because that may be what keeps it busy.
+    Busy,
     /// It responds, but no longer applies new entries, for example because its disk hangs.
     Lagging,
     /// It sends nothing. A frozen process, or a machine without power or network, closes no connection, and keepalives notice
     /// that only after many seconds.
     Silent,
+}
+
+impl Verdict {
+    /// Whether work that can be repeated should leave the member.
+    pub(super) fn is_unfit(self) -> bool {
+        matches!(self, Verdict::Lagging | Verdict::Silent)
+    }
 }
 
 /// Judges the member of a session for as long as that lasts. Also notes the leader.
@@ -50,6 +61,7 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
         let is_lag_due = lag.compared.elapsed() >= interval;
         let is_quiet = member.has_work() && session.transport.reads() == reads;
         if !is_lag_due && !is_quiet && session.verdict() != Verdict::Silent {
+            publish(pool, session, unless_silent(member, &lag));
             continue;
         }
 
@@ -73,17 +85,24 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
         if is_lag_due {
             lag.compare(pool);
             if response.is_ok() {
-                // A member whose calls were overdue gets no further ones by which it could show that it is back.
+                // A busy member gets no further calls by which it could show that it is back.
                 member.responded();
             }
         }
 
-        let verdict = match (session.transport.reads() == reads, lag.is_lagging) {
-            (true, _) => Verdict::Silent,
-            (false, true) => Verdict::Lagging,
-            (false, false) => Verdict::Fit,
-        };
-        publish(pool, session, verdict);
+        let is_silent = session.transport.reads() == reads;
+        publish(pool, session, if is_silent { Verdict::Silent } else { unless_silent(member, &lag) });
+    }
+}
+
+/// The verdict about a member that still sends.
+fn unless_silent(member: &Member, lag: &Lag) -> Verdict {
+    if lag.is_lagging {
+        Verdict::Lagging
+    } else if member.unanswered_for() > SILENCE_MAX {
+        Verdict::Busy
+    } else {
+        Verdict::Fit
     }
 }
 
@@ -91,9 +110,9 @@ fn publish(pool: &Pool, session: &Session, verdict: Verdict) {
     let previous = std::mem::replace(&mut *session.verdict.lock(), verdict);
     let endpoint = pool.member(session).address();
     match verdict {
-        Verdict::Fit if previous == verdict => return,
+        Verdict::Fit | Verdict::Busy if !previous.is_unfit() => return,
         _ if previous == verdict => {}
-        Verdict::Fit => tracing::info!(%endpoint, "etcd member is fit again"),
+        Verdict::Fit | Verdict::Busy => tracing::info!(%endpoint, "etcd member is fit again"),
         Verdict::Lagging => tracing::warn!(%endpoint, "etcd member is lagging; preferring the others"),
         Verdict::Silent => tracing::warn!(%endpoint, "etcd member is silent; preferring the others"),
     }
