@@ -93,7 +93,8 @@ impl Stamp {
             rest = &after[1..];
             str::from_utf8(digits).ok()?.parse::<u64>().ok()
         };
-        let (object, change) = (number(b'-')?.try_into().ok()?, number(b'-')?.try_into().ok()?);
+        let object = number(b'-')?.try_into().ok()?;
+        let change = number(b'-')?.try_into().ok()?;
         Some(Stamp { object, change, sent: number(b'.')? })
     }
 }

@@ -1,10 +1,10 @@
-//! Ctrl-C and SIGTERM. They end a measurement and not the process, which still has to report and to clean up.
+//! Ctrl-C, SIGTERM and SIGHUP. They end a measurement and not the process, which still has to report and to clean up.
 
 use crate::failure::Failure;
+use pintle_launcher::Interrupts;
 use std::pin::pin;
 use std::sync::LazyLock;
 use std::time::Duration;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -13,19 +13,15 @@ const GRACE_PERIOD: Duration = Duration::from_millis(500);
 
 static IS_INTERRUPTED: LazyLock<watch::Sender<bool>> = LazyLock::new(|| watch::Sender::new(false));
 
-pub(crate) struct Signals([Signal; 2]);
+pub(crate) struct Signals(Interrupts);
 
 impl Signals {
     pub(crate) fn listen() -> Result<Signals, Failure> {
-        Ok(Signals([signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?]))
+        Ok(Signals(Interrupts::listen()?))
     }
 
     pub(crate) async fn next(&mut self) {
-        let [interrupt, terminate] = &mut self.0;
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
+        self.0.next().await;
     }
 
     /// Runs work until a signal. Then [`interrupted`] returns, and work that does not end by itself is dropped.

@@ -43,15 +43,12 @@ pub(crate) async fn run(args: &Lists, endpoints: &[ApiEndpoint], pids: &[u32]) -
     if objects.count.is_some() {
         let created =
             requests::run(Verb::Create, &Requests { rate: None, ..objects.clone() }, endpoints, &[]).await?;
-        if let Some(failure) = created.failures.keys().next() {
-            return Err(created
-                .aborted
-                .unwrap_or_else(|| Failure::Wrong(format!("cannot create the objects: {failure}"))));
-        }
+        created.flawless()?;
     }
 
     let pool = Pool::spread(endpoints, objects.connections).await?;
-    let (meter, schedule) = (Arc::new(Meter::new()), Arc::new(Schedule::of(args.rounds, objects.rate)));
+    let meter = Arc::new(Meter::new());
+    let schedule = Arc::new(Schedule::of(args.rounds, objects.rate));
     let work = async {
         let start = |number| {
             repeat_list(pool.client(number), args.clone(), Arc::clone(&schedule), Arc::clone(&meter))

@@ -39,7 +39,8 @@ impl Schedule {
     }
 
     pub(crate) fn of(count: u64, rate: Option<f64>) -> Schedule {
-        let (taken, bar) = (AtomicU64::new(0), bar(count, "requests"));
+        let taken = AtomicU64::new(0);
+        let bar = bar(count, "requests");
         Schedule { taken, end: End::Count(count), rate, started: Instant::now(), bar }
     }
 

@@ -4,7 +4,7 @@ use crate::args::duration;
 use crate::client::{Client, request_timeout};
 use crate::failure::Failure;
 use clap::Args;
-use pintle_meta::{Object, Value};
+use pintle_meta::Object;
 use pintle_soak::Call;
 use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags, KubeconfigChoice};
 use std::path::PathBuf;
@@ -72,9 +72,9 @@ impl EndpointArgs {
         }
 
         let first = endpoints[0].clone();
-        for url in siblings(&self.kubeconfig_files(), first.context().unwrap_or_default()) {
+        for url in first.siblings() {
             let check = async {
-                let other = first.with_server(&url)?;
+                let other = first.with_server(url)?;
                 if endpoints.iter().all(|known| known.url() != other.url()) {
                     check_same_cluster(&first, &other).await?;
                     endpoints.push(other);
@@ -135,36 +135,6 @@ impl EndpointArgs {
             token_file: self.token_file.clone(),
         })
     }
-
-    /// The files that can be read a second time. Faults in those that matter were reported at the first time.
-    fn kubeconfig_files(&self) -> Vec<Value> {
-        let paths: Vec<PathBuf> = match (&self.kubeconfig, std::env::var_os("KUBECONFIG")) {
-            (Some(path), _) => vec![path.clone()],
-            (None, Some(paths)) if !paths.is_empty() => std::env::split_paths(&paths).collect(),
-            _ => std::env::home_dir().map(|home| home.join(".kube/config")).into_iter().collect(),
-        };
-        let parse = |path: &PathBuf| Some(pintle_schema::yaml::parse(&std::fs::read(path).ok()?).ok()?.value);
-        paths.iter().filter(|path| path.is_file()).filter_map(parse).collect()
-    }
-}
-
-/// The URLs of all contexts with the same user and the same CA as `current`. No other server may see its credentials.
-fn siblings(files: &[Value], current: &str) -> Vec<String> {
-    let entries = |list: &'static str| files.iter().flat_map(move |file| file[list].items_at(&[]));
-    // As for kubectl, the first entry with a name counts.
-    let entry = |list, name: &str| entries(list).find(|entry| entry.text_at(&["name"]) == name);
-    let describe = |name: &str| {
-        let context = &entry("contexts", name)?["context"];
-        let cluster = &entry("clusters", context.text_at(&["cluster"]))?["cluster"];
-        let authority =
-            ["certificate-authority-data", "certificate-authority"].map(|key| cluster.text_at(&[key]));
-        (authority != ["", ""])
-            .then(|| ((context.text_at(&["user"]), authority), cluster.text_at(&["server"])))
-    };
-
-    let Some((own, _)) = describe(current) else { return Vec::new() };
-    let all = entries("contexts").filter_map(|context| describe(context.text_at(&["name"])));
-    all.filter(|(identity, _)| *identity == own).map(|(_, url)| url.to_owned()).collect()
 }
 
 /// The UID of the namespace `default` identifies a cluster.
@@ -192,32 +162,4 @@ async fn warn_if_not_optimized(endpoint: &ApiEndpoint) -> Result<(), Failure> {
         eprintln!("help: measure a release build of the server");
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn siblings_have_the_same_user_and_the_same_authority() {
-        let kubeconfig = "
-clusters:
-- {name: a, cluster: {server: a, certificate-authority-data: ours}}
-- {name: b, cluster: {server: b, certificate-authority-data: ours}}
-- {name: c, cluster: {server: c, certificate-authority-data: ours}}
-- {name: d, cluster: {server: d, certificate-authority-data: theirs}}
-- {name: e, cluster: {server: e}}
-- {name: f, cluster: {server: f}}
-contexts:
-- {name: a, context: {cluster: a, user: admin}}
-- {name: b, context: {cluster: b, user: admin}}
-- {name: c, context: {cluster: c, user: other}}
-- {name: d, context: {cluster: d, user: admin}}
-- {name: e, context: {cluster: e, user: admin}}
-- {name: f, context: {cluster: f, user: admin}}";
-        let files = [pintle_schema::yaml::parse(kubeconfig.as_bytes()).unwrap().value];
-
-        assert_eq!(siblings(&files, "a"), ["a", "b"]);
-        assert!(siblings(&files, "e").is_empty() && siblings(&files, "missing").is_empty());
-    }
 }

@@ -112,7 +112,9 @@ impl Results {
 
         let mut table = align(&rows);
         for line in self.lines.iter().filter(|line| !line.delays.is_empty()) {
-            let (title, delays, rates) = (&line.title, numbers(&line.delays), numbers(&line.write_rates));
+            let title = &line.title;
+            let delays = numbers(&line.delays);
+            let rates = numbers(&line.write_rates);
             table.push_str(&format!("\n{title}: p99 of the delay is {delays} ms at {rates} writes a second"));
         }
         format!("{table}\n{}\n{}\n", self.settings.join("\n"), self.machine)

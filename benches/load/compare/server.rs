@@ -124,7 +124,7 @@ impl Server {
 
         let mut last = None;
         let batch = async || {
-            last = Some(without_failures(watchers.deliver(load, &[]).await?)?);
+            last = Some(watchers.deliver(load, &[]).await?.flawless()?);
             Ok::<_, Failure>(())
         };
         let spent = self.counter.measure(&self.plane, Access::Write, batch).await?;
@@ -165,7 +165,7 @@ impl Server {
     /// The cost is all CPU time, divided by the requests for single objects.
     pub(super) async fn measure_cluster(&self, args: &CompareArgs) -> Result<Sample, Failure> {
         let endpoints = self.plane.all_endpoints(&self.plane.admin_endpoint()?)?;
-        let measured = without_failures(cluster::run(&args.cluster, &endpoints, &self.plane.pids()).await?)?;
+        let measured = cluster::run(&args.cluster, &endpoints, &self.plane.pids()).await?.flawless()?;
         if let Some((name, line)) = measured.facts.iter().find(|(name, _)| *name == cluster::RETRIED) {
             eprintln!("note: requests to {} that were {name}: {}", self.label, line.trim_start());
         }
@@ -184,7 +184,7 @@ impl Server {
         self.plane.kill_apiserver();
         self.endpoints.remove(0);
         watchers.resume(&load, &self.endpoints).await?;
-        without_failures(watchers.deliver(&load, &[]).await?)?;
+        watchers.deliver(&load, &[]).await?.flawless()?;
         let seconds = killed_at.elapsed().as_secs_f64();
 
         for pid in &self.plane.pids()[..self.endpoints.len()] {
@@ -254,13 +254,6 @@ async fn send(workers: &mut [Worker], requests: usize, rate: Option<u32>) -> Res
     let sends = workers.map(|(number, worker)| worker.send(requests, schedule(number), &meter));
     let work = async { try_join_all(sends).await.map(drop) };
     measure(String::new(), "requests", &[], &meter, work).await
-}
-
-fn without_failures(measured: Measured) -> Result<Measured, Failure> {
-    if let Some((reason, count)) = measured.failures.first_key_value() {
-        return Err(Failure::Wrong(format!("{count} {reason}")));
-    }
-    Ok(measured)
 }
 
 /// Creates a service account that RBAC allows everything, and returns its token.

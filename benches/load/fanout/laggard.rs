@@ -66,7 +66,8 @@ impl Laggards {
         endpoints: &[ApiEndpoint],
         shared: &Arc<Shared>,
     ) -> Result<Laggards, Failure> {
-        let (mut tasks, hold) = (JoinSet::new(), watch::Sender::new(()));
+        let mut tasks = JoinSet::new();
+        let hold = watch::Sender::new(());
         for number in 0..count {
             let mut client = Client::narrow(endpoints, number).await?;
             let laggard = Laggard {

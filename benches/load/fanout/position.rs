@@ -151,7 +151,8 @@ mod tests {
 
     /// The numbers of missed, repeated, unordered and outstanding events.
     fn after(events: &[(u32, u32, u64)]) -> [u64; 4] {
-        let (ledger, mut position) = (ledger(), Position::new(0..2));
+        let ledger = ledger();
+        let mut position = Position::new(0..2);
         for &(object, change, version) in events {
             position.advance(Stamp { object, change, sent: 0 }, version, &ledger);
         }
@@ -180,7 +181,8 @@ mod tests {
 
     #[test]
     fn list_replaces_events_without_a_violation() {
-        let (ledger, mut position) = (ledger(), Position::new(1..2));
+        let ledger = ledger();
+        let mut position = Position::new(1..2);
         position.replace([0, 1].map(|object| Stamp { object, change: 4, sent: 0 }).into_iter(), 20, &ledger);
 
         assert_eq!(position.skipped, 3);

@@ -80,7 +80,9 @@ pub(super) async fn run(
     max_p99: Duration,
     pids: &[u32],
 ) -> Result<Delivery, Failure> {
-    let (mut course, mut bounds, mut load) = (Course::default(), Bounds::default(), first.clone());
+    let mut course = Course::default();
+    let mut bounds = Bounds::default();
+    let mut load = first.clone();
     eprintln!("{HEADER}");
 
     loop {
@@ -222,7 +224,9 @@ mod tests {
 
     /// The highest rate that has passed on a server with this capacity, and the number of rates that were tried.
     fn search(capacity: f64) -> (Option<f64>, usize) {
-        let (mut bounds, mut next, mut tried) = (Bounds::default(), Some(2.0), 0);
+        let mut bounds = Bounds::default();
+        let mut next = Some(2.0);
+        let mut tried = 0;
         while let Some(rate) = next {
             *(if rate <= capacity { &mut bounds.passed } else { &mut bounds.missed }) = Some(rate);
             (next, tried) = (bounds.next(0.2, 1000.0), tried + 1);

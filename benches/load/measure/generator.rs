@@ -76,7 +76,11 @@ impl fmt::Display for Generator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Generator { kept_up, threads, cores, delay_milliseconds: Percentiles { p99, max, .. }, .. } =
             self;
-        let verdict = if *kept_up { "kept up" } else { "DID NOT KEEP UP" };
+        let verdict = match (kept_up, self.saturated) {
+            (true, _) => "kept up",
+            (false, true) => "DID NOT KEEP UP, it has used all its cores",
+            (false, false) => "DID NOT KEEP UP, its own delay is over a quarter of the p99",
+        };
         write!(
             f,
             "{verdict}: {cores:.2} cores on {threads} threads, own delay p99 {p99:.1} ms, max {max:.1} ms"
@@ -91,7 +95,8 @@ impl Timers {
             let state = TimerState { next: Instant::now() + TICK, breaks: (breaks(), Instant::now()) };
             Arc::new(Timer { state: Mutex::new(state), delays: Arc::clone(&delays) })
         };
-        let (beside_load, among_tasks) = (timer(), timer());
+        let beside_load = timer();
+        let among_tasks = timer();
 
         let mut task = JoinSet::new();
         task.spawn(Arc::clone(&among_tasks).run());
@@ -121,7 +126,8 @@ impl Timer {
     /// Records each tick that is due, so that a stall weighs as much as it has lasted. Returns the time of the next one.
     fn catch_up(&self) -> Instant {
         let TimerState { next, breaks: last_break } = &mut *self.state.lock();
-        let (now, breaks) = (Instant::now(), breaks());
+        let now = Instant::now();
+        let breaks = breaks();
         if breaks != last_break.0 {
             *last_break = (breaks, now);
         }

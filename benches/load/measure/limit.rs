@@ -32,6 +32,11 @@ pub(crate) enum Limit {
 }
 
 impl Limit {
+    /// Whether something has run out of CPU time. The other limits are only inferred from a load that was too much.
+    pub(crate) fn is_cpu_time(&self) -> bool {
+        matches!(self, Limit::Generator | Limit::Process { .. } | Limit::Machine { .. })
+    }
+
     pub(crate) fn find(
         generator: &Generator,
         servers: &[ProcessUsage],

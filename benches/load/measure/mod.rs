@@ -50,7 +50,7 @@ pub(crate) struct Measured {
     pub(crate) resident: Option<Resident>,
     /// `None` on a system that does not tell.
     pub(crate) machine: Option<MachineUsage>,
-    /// Only for a load that went as fast as it could.
+    /// `None` if the servers have met the load, and nothing has run out of CPU time.
     pub(crate) limit: Option<Limit>,
     pub(crate) samples: Vec<Sample>,
     /// The results that only this kind of load has: as lines of the table, and as values.
@@ -113,7 +113,9 @@ pub(crate) async fn measure_until_aborted(
     let mut ticks = interval_at(sampler.started + SAMPLE_INTERVAL, SAMPLE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
-    let (mut load, mut timer, mut signal) = (pin!(load), pin!(timers.run()), pin!(interrupted()));
+    let mut load = pin!(load);
+    let mut timer = pin!(timers.run());
+    let mut signal = pin!(interrupted());
     let aborted = loop {
         tokio::select! {
             result = &mut load => break result.err(),
@@ -123,10 +125,7 @@ pub(crate) async fn measure_until_aborted(
         }
     };
 
-    let mut measured = Measured { title, what, ..sampler.finish() };
-    // Results that are incomplete must not look flawless to a caller that only asks for failures.
-    measured.failures.extend(aborted.as_ref().map(|_| ("the run was aborted".to_owned(), 1)));
-    Ok(Measured { aborted, ..measured })
+    Ok(Measured { title, what, aborted, ..sampler.finish() })
 }
 
 /// A measurement that is under way.
@@ -146,7 +145,8 @@ struct Sampler<'a> {
 impl<'a> Sampler<'a> {
     fn start(pids: &[u32], meter: &'a Meter, timers: &'a Timers) -> Result<Sampler<'a>, Failure> {
         let processes: Vec<Process> = pids.iter().copied().map(Process::follow).collect::<Result<_, _>>()?;
-        let (started, own_cpu_at_start) = (Instant::now(), own_cpu());
+        let started = Instant::now();
+        let own_cpu_at_start = own_cpu();
         Ok(Sampler {
             meter,
             timers,
@@ -248,6 +248,17 @@ impl Measured {
     /// CPU time per request, in microseconds.
     pub(crate) fn cpu_each(&self) -> Option<f64> {
         self.cpu().filter(|_| self.count > 0).map(|cpu| cpu.as_secs_f64() * 1e6 / self.count as f64)
+    }
+
+    /// Fails if the load was aborted, or if any request has failed.
+    pub(crate) fn flawless(mut self) -> Result<Measured, Failure> {
+        if let Some(failure) = self.aborted.take() {
+            return Err(failure);
+        }
+        match self.failures.first_key_value() {
+            Some((example, count)) => Err(Failure::Wrong(format!("{count} x {example}"))),
+            None => Ok(self),
+        }
     }
 
     /// What would be the limit, if this load was too much.

@@ -1,4 +1,4 @@
-//! The CPU time and memory of the servers' processes. A process that ends is an incident, and the next one with the same
+//! The CPU time and memory of the servers' processes. A process that ends is an incident, and a new one with the same
 //! command line continues its figures.
 
 use super::Meter;
@@ -35,6 +35,8 @@ pub(crate) struct Used {
 pub(super) struct Process {
     usage: ProcessUsage,
     command: Vec<String>,
+    /// The processes that had this command line at the start. None of them is a restart.
+    twins: Vec<u32>,
     state: State,
     /// Since the start of the measurement.
     pub(super) cpu: Duration,
@@ -66,14 +68,16 @@ impl Process {
             peak_resident_bytes: resident,
         };
         let state = State::Alive { pid, cpu, is_paused: false };
-        Ok(Process { usage, command, state, cpu: Duration::ZERO, resident })
+        let twins = Vec::from_iter(usage::pids().filter(|pid| has_command(*pid, &command)));
+        Ok(Process { usage, command, twins, state, cpu: Duration::ZERO, resident })
     }
 
     /// Returns the CPU time since the last sample, and the current memory.
     pub(super) fn sample(&mut self, meter: &Meter) -> Used {
         let incident = |what: &str| meter.incident(format!("{} {what}", self.usage.name));
         if let State::Ended = self.state
-            && let Some(pid) = usage::pids().find(|pid| self.is_running_as(*pid))
+            && let Some(pid) =
+                usage::pids().find(|pid| !self.twins.contains(pid) && has_command(*pid, &self.command))
         {
             incident("restarted");
             self.state = State::Alive { pid, cpu: Duration::ZERO, is_paused: false };
@@ -82,7 +86,7 @@ impl Process {
         let mut used = Used::default();
         if let State::Alive { pid, cpu, is_paused: was_paused } = self.state {
             self.state = match (Used::of(pid), usage::is_paused(pid)) {
-                (Ok(now), Ok(is_paused)) if self.is_running_as(pid) => {
+                (Ok(now), Ok(is_paused)) if has_command(pid, &self.command) => {
                     if is_paused != was_paused {
                         incident(if is_paused { "paused" } else { "resumed" });
                     }
@@ -102,23 +106,28 @@ impl Process {
         used
     }
 
-    /// A process that has ended has no command line, even while its parent has not waited for it.
-    fn is_running_as(&self, pid: u32) -> bool {
-        usage::command_line(pid).is_ok_and(|command| command == self.command)
-    }
-
     pub(super) fn usage(&self, seconds: f64) -> ProcessUsage {
         ProcessUsage { cores: self.cpu.as_secs_f64() / seconds, ..self.usage.clone() }
     }
 }
 
-/// The program, with the name of a member or the port of an API server.
+/// A process that has ended has no command line, even while its parent has not waited for it.
+fn has_command(pid: u32, command: &[String]) -> bool {
+    usage::command_line(pid).is_ok_and(|own| own == command)
+}
+
+/// The program, with the name of a member, the port of an API server, or its subcommand.
 fn name(command: &[String]) -> String {
     let program = command.first().and_then(|path| Path::new(path).file_name()).unwrap_or_default().display();
     match (usage::flag(command, "--name"), usage::flag(command, "--secure-port")) {
         (Some(name), _) => format!("{program} {name}"),
         (None, Some(port)) => format!("{program} :{port}"),
-        (None, None) => program.to_string(),
+        (None, None) => {
+            match command.get(1).filter(|word| word.bytes().all(|byte| byte.is_ascii_lowercase())) {
+                Some(subcommand) => format!("{program} {subcommand}"),
+                None => program.to_string(),
+            }
+        }
     }
 }
 
@@ -152,4 +161,29 @@ pub(crate) fn cpu_since(pids: &[u32], before: &[Duration]) -> io::Result<Vec<Dur
 /// CPU time of each process.
 pub(crate) fn cpu_times(pids: &[u32]) -> io::Result<Vec<Duration>> {
     pids.iter().copied().map(usage::cpu).collect()
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use pintle_testkit::eventually;
+    use std::process::Command;
+
+    #[tokio::test]
+    async fn process_that_ran_before_is_no_restart() {
+        let mut children = [(); 2].map(|()| Command::new("sleep").arg("987.654").spawn().unwrap());
+        let command = ["sleep".to_owned(), "987.654".to_owned()];
+        eventually!(children.iter().all(|child| has_command(child.id(), &command))).await;
+        let meter = Meter::new();
+        let mut process = Process::follow(children[0].id()).unwrap();
+
+        for child in &mut children {
+            child.kill().unwrap();
+            child.wait().unwrap();
+            process.sample(&meter);
+            process.sample(&meter);
+        }
+        let incidents = Vec::from_iter(meter.incidents(meter.started).into_iter().map(|it| it.what));
+        assert_eq!(incidents, ["sleep ended"]);
+    }
 }

@@ -50,7 +50,8 @@ impl Earlier {
 
     /// The figures that both runs have.
     pub(super) fn changes(&self, measured: &Measured) -> Vec<Change> {
-        let (earlier, now) = (self.latency_milliseconds, measured.latencies.percentiles());
+        let earlier = self.latency_milliseconds;
+        let now = measured.latencies.percentiles();
         let figures = [
             (Figure::PerSecond, Some((self.per_second, measured.per_second()))),
             (Figure::P50, Some((earlier.p50, now.p50))),

@@ -67,8 +67,9 @@ impl<'a> Reporter<'a> {
     pub(crate) fn publish(&self, mut measured: Measured, servers: &[String]) -> Result<Verdict, Failure> {
         let changes = self.earlier.as_ref().map(|earlier| earlier.changes(&measured)).unwrap_or_default();
         let judgement = Judgement::of(&measured, &changes, self.thresholds, self.to.allow_errors);
-        if matches!(judgement.verdict, Verdict::Missed | Verdict::Inconclusive) && measured.limit.is_none() {
-            measured.limit = Some(measured.find_limit());
+        if measured.limit.is_none() {
+            let has_missed = matches!(judgement.verdict, Verdict::Missed | Verdict::Inconclusive);
+            measured.limit = Some(measured.find_limit()).filter(|limit| has_missed || limit.is_cpu_time());
         }
         if let Some(earlier) = self.earlier.as_ref().filter(|earlier| earlier.title != measured.title) {
             measured.facts.push(("WARNING", format!("the earlier run had another load: {}", earlier.title)));

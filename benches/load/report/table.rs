@@ -10,7 +10,8 @@ pub(super) fn table(Report { measured, servers, machine, changes, judgement }: &
     let mut rows = speed(measured);
     rows.extend(measured.facts.iter().cloned());
     rows.push(("generator", measured.generator.to_string()));
-    rows.extend(measured.limit.iter().map(|limit| ("limit", limit.to_string())));
+    let no_limit = || "none found: no measured process has run out of CPU time".to_owned();
+    rows.push(("limit", measured.limit.as_ref().map_or_else(no_limit, ToString::to_string)));
     rows.extend(resources(measured));
     rows.push(("servers", servers.join(", ")));
     rows.push(("machine", machine.to_string()));

@@ -145,7 +145,8 @@ mod tests {
     #[test]
     fn allowed_errors_do_not_cover_events_out_of_order() {
         for (out_of_order, expected) in [(0, Verdict::Passed), (1, Verdict::Failed)] {
-            let (mut measured, mut watch) = (Measured::default(), WatchDetails::default());
+            let mut measured = Measured::default();
+            let mut watch = WatchDetails::default();
             watch.violations.out_of_order = out_of_order;
             measured.details = Some(Details::Watch(Box::new(watch)));
             measured.failures.insert("500".to_owned(), 1);

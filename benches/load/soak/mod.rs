@@ -20,6 +20,7 @@ use crate::webhook::Webhook;
 use pintle_soak::{Options, Report, Workload};
 use pintle_transport::ApiEndpoint;
 use sampler::Sampler;
+use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -263,8 +264,10 @@ impl Signals {
         let mut step = pin!(step);
         tokio::select! {
             result = &mut step => return result.map_err(|error| Failure::Server(error.to_string())),
-            () = self.next() => eprintln!("interrupted; waiting for the requests in flight"),
+            () = self.next() => {}
         }
+        // After SIGHUP the terminal is gone, and the cleanup must still run.
+        let _closed = writeln!(std::io::stderr(), "interrupted; waiting for the requests in flight");
 
         tokio::select! {
             _ = timeout(GRACE_PERIOD, step) => {}

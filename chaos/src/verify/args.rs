@@ -14,12 +14,12 @@ const ON_REQUEST: [Scenario; 2] = [Scenario::Pods, Scenario::CustomResources];
 const AFTER_HELP: &str = "\
 The test needs the permissions of cluster-admin. It writes only to new namespaces named pintle-verify-*, and \
 deletes them at the end. The scenario `custom-resources` also creates and deletes a CRD. The Pods of `pods` can't \
-run. Ctrl-C ends the load early; the checks and the cleanup still run.
+run. Ctrl-C ends the load early; the checks and the cleanup still run, but such a run does not pass.
 
 Beside the workload, probes write, get, list and watch through each server, twice in each --pause. A gap is the time \
 from one probe until it, or a later one, succeeds.
 
-Exit status: 0 passed, 1 a guarantee is violated or a limit exceeded, 2 an error, or nothing was checked.
+Exit status: 0 passed, 1 a guarantee is violated or a limit exceeded, 2 an error, an interruption, or nothing was checked.
 
 Examples:
   pintle-chaos verify --kubeconfig admin.conf --duration 10m
@@ -37,8 +37,8 @@ pub(crate) struct Args {
     kubeconfig: Option<PathBuf>,
     /// Name of the kubeconfig context to use
     #[arg(long, value_name = "NAME")]
-    context: Option<String>,
-    /// API server to use instead of the context's; repeat it to spread the requests over several
+    pub(super) context: Option<String>,
+    /// API server to use; can be repeated [default: all contexts with the current user, CA and cluster]
     #[arg(long = "server", value_name = "URL")]
     pub(super) servers: Vec<String>,
     /// Duration of the load, such as 90s or 1h30m
@@ -67,7 +67,7 @@ pub(crate) struct Args {
     pub(super) request_timeout: Duration,
     /// Time that the cluster gets to recover after the load, and again to remove the namespaces
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = duration)]
-    settle_timeout: Duration,
+    pub(super) settle_timeout: Duration,
     /// Time within which a deleted RoleBinding must stop granting
     #[arg(long, value_name = "DURATION", default_value = "20s", value_parser = duration)]
     revocation_bound: Duration,

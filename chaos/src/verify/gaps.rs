@@ -3,6 +3,7 @@
 use super::args::duration;
 use super::terminal::{clock, span};
 use pintle_guarantees::{Gap, Operation, Series};
+use std::ops::Range;
 use std::time::Duration;
 
 /// Shorter gaps are not listed one by one: they look like a slow request.
@@ -48,6 +49,8 @@ impl Limits {
 #[derive(Debug)]
 pub(super) struct Longest {
     pub(super) series: Series,
+    /// The gap of each round, in the order of time.
+    all: Vec<Gap>,
     pub(super) gap: Gap,
     pub(super) limit: Option<Duration>,
 }
@@ -57,6 +60,7 @@ impl Longest {
     pub(super) fn of(mut series: Vec<Series>, limits: &Limits) -> Vec<Longest> {
         series.sort_by_key(|series| (series.operation, series.server));
         let longest = |series: Series| Longest {
+            all: series.gaps(),
             gap: series.longest_gap(),
             limit: limits.of(series.operation),
             series,
@@ -90,6 +94,20 @@ impl Longest {
             failures,
         ]
     }
+}
+
+/// The longest gap of an operation, on any server, that has begun within a period.
+pub(super) fn longest_within(
+    probes: &[Longest],
+    operation: Operation,
+    period: Range<Duration>,
+) -> Option<Gap> {
+    let of_operation = probes.iter().filter(|probe| probe.series.operation == operation);
+    let within = of_operation.flat_map(|probe| {
+        let position = |time| probe.all.partition_point(|gap| gap.begun < time);
+        &probe.all[position(period.start)..position(period.end)]
+    });
+    within.max_by_key(|gap| gap.length).copied()
 }
 
 /// The length of a gap, such as `1.2 s`, or `over 5.0 s` if it has not ended.

@@ -4,6 +4,7 @@ use super::gaps::{LISTED_MIN, Longest};
 use super::report::{Conclusion, Report, Verdict};
 use pintle_guarantees::Gap;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 #[derive(Serialize)]
@@ -57,6 +58,8 @@ struct Span {
 struct Fault<'a> {
     at_seconds: f64,
     text: &'a str,
+    /// By the name of the operation.
+    longest_gaps: BTreeMap<&'static str, Option<Span>>,
 }
 
 #[derive(Serialize)]
@@ -90,11 +93,7 @@ pub(super) fn write(report: &Report, out: &mut dyn Write) -> io::Result<()> {
         events: summary.events,
         relists: summary.relists,
         probes: report.gaps.iter().map(|longest| probe(longest, report.server_of(longest))).collect(),
-        faults: report
-            .faults
-            .iter()
-            .map(|fault| Fault { at_seconds: fault.at.as_secs_f64(), text: &fault.text })
-            .collect(),
+        faults: (0..report.faults.len()).map(|index| fault(report, index)).collect(),
         guarantees: report
             .findings()
             .map(|finding| guarantee(report, finding.guarantee, finding.verdict))
@@ -106,12 +105,17 @@ pub(super) fn write(report: &Report, out: &mut dyn Write) -> io::Result<()> {
     writeln!(out)
 }
 
+fn fault(report: &Report, index: usize) -> Fault<'_> {
+    let gaps = report.gaps_after(index).map(|(operation, gap)| (operation.name(), gap.map(span)));
+    let fault = &report.faults[index];
+    Fault { at_seconds: fault.at.as_secs_f64(), text: &fault.text, longest_gaps: gaps.into() }
+}
+
+fn span(gap: Gap) -> Span {
+    Span { at_seconds: gap.begun.as_secs_f64(), seconds: gap.length.as_secs_f64(), ended: gap.has_ended }
+}
+
 fn probe<'a>(longest: &Longest, server: &'a str) -> Probe<'a> {
-    let span = |gap: Gap| Span {
-        at_seconds: gap.begun.as_secs_f64(),
-        seconds: gap.length.as_secs_f64(),
-        ended: gap.has_ended,
-    };
     Probe {
         operation: longest.series.operation.name(),
         server,

@@ -21,6 +21,7 @@ pub(crate) use args::Args;
 use faults::{Fault, FaultLog};
 use gaps::Longest;
 use pintle_guarantees::{Options, Probes, Scenario, Workload};
+use pintle_launcher::Interrupts;
 use pintle_transport::EndpointError;
 use progress::Progress;
 use report::{Conclusion, Report};
@@ -29,7 +30,6 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use target::Target;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Runs the test, and prints its report.
 pub(crate) fn main(args: &Args) -> ExitCode {
@@ -110,6 +110,7 @@ struct Clients {
     probes: Probes,
     faults: Vec<Fault>,
     errors: Vec<String>,
+    is_interrupted: bool,
 }
 
 /// Runs the clients until the time is over, a scenario gives up, or the user interrupts.
@@ -146,11 +147,14 @@ async fn load(
         () = workload.failed() => terminal::note("a scenario has given up; ending the load early"),
         () = signals.next() => terminal::note("ending the load early; press Ctrl-C again to skip the checks"),
     }
-    Clients { workload, probes, faults, errors }
+    Clients { workload, probes, faults, errors, is_interrupted: signals.count > 0 }
 }
 
 async fn settle_and_check(args: &Args, clients: &mut Clients, target: Target) -> Result<Report, Error> {
-    let step = progress::step("reading the final state: end all faults now");
+    let step = progress::step(format!(
+        "reading the final state: end all faults now; the cluster has {} to recover",
+        terminal::clock(args.settle_timeout)
+    ));
     let patience = args.limits.patience(args.request_timeout);
     let ((recording, failed), probed) =
         tokio::join!(clients.workload.finish(), clients.probes.finish(patience));
@@ -164,10 +168,11 @@ async fn settle_and_check(args: &Args, clients: &mut Clients, target: Target) ->
     });
     let gaps = Longest::of(series, &args.limits);
     let faults = std::mem::take(&mut clients.faults);
+    let is_interrupted = clients.is_interrupted;
 
-    let _step = progress::step("checking the history");
-    Ok(tokio::task::spawn_blocking(move || Report { gaps, faults, ..Report::new(target, recording, errors) })
-        .await?)
+    let _step = progress::step("checking the history".to_owned());
+    let check = move || Report { gaps, faults, is_interrupted, ..Report::new(target, recording, errors) };
+    Ok(tokio::task::spawn_blocking(check).await?)
 }
 
 /// Prints the report, and writes its files.
@@ -203,7 +208,10 @@ fn write_file(path: &Path, write: impl FnOnce(&mut dyn Write) -> io::Result<()>)
 
 /// Deletes the namespaces and the CRD of the workload. Returns whether they are gone.
 async fn clean_up(clients: Clients, options: &Options, signals: &mut Signals) -> bool {
-    let step = progress::step("deleting the namespaces");
+    let step = progress::step(format!(
+        "deleting the namespaces, for at most {}",
+        terminal::clock(options.settle_timeout)
+    ));
     let both = async { tokio::join!(clients.workload.clean_up(), clients.probes.clean_up()) };
     let result = tokio::select! {
         (workload, probes) = both => workload.and(probes).map_err(|error| error.to_string()),
@@ -249,30 +257,21 @@ enum Error {
     Interrupted,
 }
 
-/// Ctrl-C and SIGTERM. The first ends the load, the second skips the checks, and the third the cleanup.
-///
-/// Counter of signals. While it exists, they don't end the process.
+/// Counter of signals. The first ends the load, the second skips the checks, and the third the cleanup.
 #[derive(Debug)]
 struct Signals {
-    interrupt: Signal,
-    terminate: Signal,
+    interrupts: Interrupts,
     count: usize,
 }
 
 impl Signals {
     fn new() -> io::Result<Signals> {
-        let interrupt = signal(SignalKind::interrupt())?;
-        let terminate = signal(SignalKind::terminate())?;
-
-        Ok(Signals { interrupt, terminate, count: 0 })
+        Ok(Signals { interrupts: Interrupts::listen()?, count: 0 })
     }
 
     /// Waits for another signal.
     async fn next(&mut self) {
-        tokio::select! {
-            _ = self.interrupt.recv() => {}
-            _ = self.terminate.recv() => {}
-        }
+        self.interrupts.next().await;
         self.count += 1;
     }
 

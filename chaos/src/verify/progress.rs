@@ -67,12 +67,13 @@ impl Progress {
 }
 
 /// Says what the run waits for. On a terminal, it shows the time so far until the result is dropped.
-pub(super) fn step(message: &'static str) -> ProgressBar {
+pub(super) fn step(message: String) -> ProgressBar {
     let style = ProgressStyle::with_template("{spinner} {msg} ({elapsed})").expect("the template is valid");
-    let spinner = ProgressBar::new_spinner().with_style(style).with_message(message);
+    let spinner = ProgressBar::new_spinner().with_style(style);
     if spinner.is_hidden() {
-        terminal::note(message);
+        terminal::note(&message);
     }
+    spinner.set_message(message);
 
     spinner.enable_steady_tick(REDRAW_INTERVAL);
     spinner.with_finish(ProgressFinish::AndClear)

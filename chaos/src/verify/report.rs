@@ -1,15 +1,18 @@
 //! The results of a run: a verdict for each guarantee and limit, and one for the whole.
 
 use super::faults::Fault;
-use super::gaps::{COLUMNS, Longest};
+use super::gaps::{self, COLUMNS, Longest};
 use super::target::{Product, Target};
 use super::terminal::clock;
-use pintle_guarantees::{Guarantee, Recording, Summary, Violation, check};
+use pintle_guarantees::{Gap, Guarantee, Operation, Recording, Summary, Violation, check};
 use serde::Serialize;
 use std::fmt;
+use std::time::Duration;
 
 /// Maximum number of violations of one guarantee that are printed.
 const PRINTED_MAX: usize = 2;
+/// A fault gets its line in the log only after it has happened, so its gaps may begin this much earlier.
+const REPORT_DELAY_MAX: Duration = Duration::from_millis(250);
 
 /// Everything that the terminal and the page show.
 #[derive(Debug)]
@@ -23,6 +26,8 @@ pub(super) struct Report {
     pub(super) faults: Vec<Fault>,
     /// Why scenarios could not run or settle.
     pub(super) errors: Vec<String>,
+    /// Whether a signal has ended the load before its time.
+    pub(super) is_interrupted: bool,
 }
 
 /// Result of a run. Its number is the exit status.
@@ -69,7 +74,16 @@ impl Report {
         let summary = Summary::of(&recording);
         let violations = check(&recording);
 
-        Report { target, recording, summary, violations, gaps: Vec::new(), faults: Vec::new(), errors }
+        Report {
+            target,
+            recording,
+            summary,
+            violations,
+            gaps: Vec::new(),
+            faults: Vec::new(),
+            errors,
+            is_interrupted: false,
+        }
     }
 
     pub(super) fn conclusion(&self) -> Conclusion {
@@ -77,7 +91,10 @@ impl Report {
 
         if verdicts.contains(&Verdict::Violated) || self.gaps.iter().any(Longest::is_exceeded) {
             Conclusion::Failed
-        } else if self.errors.is_empty() && verdicts.iter().any(|verdict| *verdict != Verdict::Unchecked) {
+        } else if self.errors.is_empty()
+            && !self.is_interrupted
+            && verdicts.iter().any(|verdict| *verdict != Verdict::Unchecked)
+        {
             Conclusion::Passed
         } else {
             Conclusion::Incomplete
@@ -99,6 +116,12 @@ impl Report {
                     headline.push_str(&format!(", {exceeded} of {limited} limits exceeded"));
                 }
                 headline
+            }
+            Conclusion::Incomplete if self.is_interrupted => {
+                format!(
+                    "Incomplete: interrupted; until then, {} of {total} guarantees held",
+                    count(Verdict::Held)
+                )
             }
             Conclusion::Incomplete if self.errors.is_empty() => "Incomplete: nothing was checked".to_owned(),
             Conclusion::Incomplete => "Incomplete: a part of the workload could not run".to_owned(),
@@ -154,20 +177,34 @@ impl Report {
         Guarantee::ALL.into_iter().filter_map(|guarantee| self.finding(guarantee))
     }
 
-    fn write_gaps(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.gaps.is_empty() {
-            return Ok(());
-        }
-        let mut rows = vec![COLUMNS.map(str::to_owned)];
-        rows.extend(self.gaps.iter().map(|longest| longest.cells(self.server_of(longest))));
-        let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or_default();
+    /// The titles, and the longest gap of each probe.
+    fn gap_rows(&self) -> Vec<Vec<String>> {
+        let rows = self.gaps.iter().map(|longest| longest.cells(self.server_of(longest)).to_vec());
+        [COLUMNS.map(str::to_owned).to_vec()].into_iter().chain(rows).collect()
+    }
 
-        writeln!(f)?;
-        for row in &rows {
-            let cells = row.iter().enumerate().map(|(column, cell)| format!("{cell:0$}", width(column)));
-            writeln!(f, "{}", Vec::from_iter(cells).join("  ").trim_end())?;
+    /// The titles, and for each fault the longest gaps that have followed it.
+    pub(super) fn fault_rows(&self) -> Vec<Vec<String>> {
+        let titles =
+            ["at"].into_iter().chain(Operation::ALL.map(Operation::name)).chain(["longest gaps after"]);
+        let mut rows = vec![Vec::from_iter(titles.map(str::to_owned))];
+        for (index, fault) in self.faults.iter().enumerate() {
+            let mut row = vec![clock(fault.at)];
+            row.extend(
+                self.gaps_after(index)
+                    .map(|(_, gap)| gap.as_ref().map_or_else(|| "-".to_owned(), gaps::length)),
+            );
+            row.push(fault.text.clone());
+            rows.push(row);
         }
-        Ok(())
+        rows
+    }
+
+    /// The longest gap of each operation on any server that has begun between this fault and the next one.
+    pub(super) fn gaps_after(&self, fault: usize) -> [(Operation, Option<Gap>); Operation::ALL.len()] {
+        let from = self.faults[fault].at.saturating_sub(REPORT_DELAY_MAX);
+        let until = self.faults.get(fault + 1).map_or(Duration::MAX, |next| next.at);
+        Operation::ALL.map(|operation| (operation, gaps::longest_within(&self.gaps, operation, from..until)))
     }
 
     /// `None` if no scenario of the guarantee has run.
@@ -216,12 +253,15 @@ impl fmt::Display for Report {
         }
 
         let Summary { outcomes, events, relists, .. } = &self.summary;
-        writeln!(f, "\nrequests    {}, {} errors", outcomes.total(), outcomes.errors())?;
+        writeln!(
+            f,
+            "\nrequests    {}, {} errors, apart from the probes",
+            outcomes.total(),
+            outcomes.errors()
+        )?;
         writeln!(f, "watches     {events} events, {relists} relists")?;
-        for fault in &self.faults {
-            writeln!(f, "at {:8} {}", clock(fault.at), fault.text)?;
-        }
-        self.write_gaps(f)?;
+        write_table(f, &self.gap_rows())?;
+        write_table(f, &self.fault_rows())?;
 
         for section in self.sections() {
             writeln!(f, "\n{}", section.title)?;
@@ -242,6 +282,20 @@ impl fmt::Display for Report {
         }
         write!(f, "{}", self.headline())
     }
+}
+
+/// The first row has the titles. A table without further rows is left out.
+fn write_table(f: &mut fmt::Formatter<'_>, rows: &[Vec<String>]) -> fmt::Result {
+    let [titles, _, ..] = rows else { return Ok(()) };
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or_default();
+    let widths = Vec::from_iter((0..titles.len() - 1).map(width).chain([0]));
+
+    writeln!(f)?;
+    for row in rows {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
+        writeln!(f, "{}", Vec::from_iter(cells).join("  "))?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -268,6 +322,16 @@ mod tests {
     }
 
     #[test]
+    fn interrupted_run_fails_for_a_violation_and_never_passes() {
+        let conclusion = |product| {
+            Report { is_interrupted: true, ..report(product, &[Guarantee::Revocation]) }.conclusion()
+        };
+
+        assert_eq!(conclusion(Product::Pintle), Conclusion::Failed);
+        assert_eq!(conclusion(Product::Kubernetes), Conclusion::Incomplete);
+    }
+
+    #[test]
     fn guarantees_of_pintle_fail_only_pintle() {
         assert_eq!(report(Product::Pintle, &[Guarantee::Revocation]).conclusion(), Conclusion::Failed);
         assert_eq!(report(Product::Kubernetes, &[Guarantee::Revocation]).conclusion(), Conclusion::Passed);
@@ -290,7 +354,7 @@ mod tests {
     fn text_of_the_server_is_escaped_in_the_page() {
         let mut report = report(Product::Pintle, &[Guarantee::CompleteWatches]);
         report.errors.push("<script>".to_owned());
-        report.faults.push(Fault { at: std::time::Duration::ZERO, text: "<script >".to_owned() });
+        report.faults.push(Fault { at: Duration::ZERO, text: "<script >".to_owned() });
 
         let page = Page(&report).to_string();
         assert_eq!(page.matches("&lt;script&gt;").count(), 2);

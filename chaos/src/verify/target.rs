@@ -3,6 +3,7 @@
 
 use super::Error;
 use super::args::Args;
+use super::terminal;
 use crate::https;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
@@ -70,6 +71,9 @@ impl Target {
         }
         if servers.is_empty() {
             servers.push(Server::connect(endpoint.clone(), connect_timeout).await?);
+            if args.context.is_none() {
+                add_siblings(&mut servers, &endpoint, connect_timeout).await;
+            }
         }
 
         let first = &servers[0];
@@ -80,6 +84,26 @@ impl Target {
         let product = Product::identify(&servers, connect_timeout).await?;
         let context = endpoint.context().unwrap_or_default().to_owned();
         Ok(Target { context, servers, product, connected: Time::from_unix(Sources.unix_seconds()) })
+    }
+}
+
+/// Adds the other servers of the same cluster that the kubeconfig has. Nobody has asked for them, so they may be down.
+async fn add_siblings(servers: &mut Vec<Server>, endpoint: &ApiEndpoint, connect_timeout: Duration) {
+    for url in endpoint.siblings() {
+        let connect = async {
+            let server = Server::connect(endpoint.with_server(url)?, connect_timeout).await?;
+            if server.cluster_id != servers[0].cluster_id {
+                return Err(Error::DifferentClusters { first: servers[0].url.clone(), other: server.url });
+            }
+            Ok(server)
+        };
+        match connect.await {
+            Ok(server) if servers.iter().any(|known| known.url == server.url) => {}
+            Ok(server) => servers.push(server),
+            Err(error) => {
+                terminal::note(&format!("warning: another server of the kubeconfig is not tested: {error}"))
+            }
+        }
     }
 }
 

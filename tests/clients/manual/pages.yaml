@@ -31,7 +31,12 @@ traefik:
 readme:
   page: README.md
   replace: {cargo dev: pintle dev}
-  skip: {cargo tests: it runs this test, cargo install: "`cargo xtask long install` runs it"}
+  skip:
+    cargo tests: it runs this test
+    cargo install: "`cargo xtask long install` runs it"
+    pintle-load watch: the page on load testing runs it on a cluster
+    pintle dev kill: the page on chaos testing runs it on a cluster
+    pintle-chaos verify: the page on chaos testing runs it on a cluster
   check: ["prints '^5$' kubectl get deploy/web -o jsonpath={.spec.replicas}"]
 
 development_server:
@@ -153,8 +158,6 @@ chaos_testing:
     --duration 20s: --duration 3s --scenarios objects --request-timeout 1m
     --duration 10m: --duration 1s --scenarios objects --request-timeout 1m
     gap 2s: gap 4m
-    https://127.0.0.1:6443: $(server 1)
-    https://127.0.0.1:6444: $(server 2)
     https://10.0.0.1:6443: $(server 1)
     https://10.0.0.2:6443: $(server 2)
     admin.conf: .pintle/kubeconfig

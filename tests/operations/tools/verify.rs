@@ -108,9 +108,32 @@ async fn late_events_exceed_their_limit_and_a_reported_fault_is_marked() {
     assert_eq!(Vec::from_iter(probes.map(|probe| probe.text_at(&["operation"]))), ["events"]);
     assert_eq!(run.text_at(&["result"]), "failed");
     assert_eq!(run.items_at(&["faults"])[0].text_at(&["text"]), "pulled the plug");
+    assert!(stdout.contains("longest gaps after"), "{stdout}");
 
     let page = page(&directory);
     assert!(page[..page.find("</svg>").unwrap()].contains("pulled the plug"));
+    assert_nothing_is_left(&server).await;
+}
+
+#[tokio::test]
+async fn closed_terminal_ends_the_run_without_a_pass_and_nothing_is_left() {
+    let server = start_server();
+    let directory = Directory::new();
+    let mut command = verify(&directory, "--duration=1h --scenarios=objects");
+    command.arg("--kubeconfig").arg(server.kubeconfig()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let child = command.kill_on_drop(true).spawn().unwrap();
+
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
+    eventually!(connection.get("/api/v1/namespaces", &[]).await.text().contains("pintle-verify")).await;
+    // Under `nohup`, the tests and their children ignore SIGHUP.
+    let is_ignored =
+        std::process::Command::new("sh").args(["-c", "kill -HUP $$"]).status().unwrap().success();
+    pintle_testkit::process::signal(child.id().unwrap(), if is_ignored { "TERM" } else { "HUP" });
+    let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
+
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{stdout}");
+    assert!(stdout.contains("Incomplete: interrupted"), "{stdout}");
     assert_nothing_is_left(&server).await;
 }
 

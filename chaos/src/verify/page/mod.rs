@@ -30,6 +30,7 @@ impl fmt::Display for Page<'_> {
         figures(f, report)?;
         timeline::write(f, report)?;
         longest_gaps(f, report)?;
+        gaps_after_faults(f, report)?;
         guarantees(f, report)?;
         chronicle(f, report)?;
         violations::write(f, report)?;
@@ -112,6 +113,20 @@ fn longest_gaps(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
             .cells(report.server_of(longest))
             .iter()
             .try_for_each(|cell| write!(f, "<td>{}", Escaped(cell)))?;
+        writeln!(f)?;
+    }
+    writeln!(f, "</table>")
+}
+
+fn gaps_after_faults(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
+    if report.faults.is_empty() {
+        return Ok(());
+    }
+    writeln!(f, "<h2>Gaps after each fault</h2>\n<table>")?;
+    for (index, row) in report.fault_rows().iter().enumerate() {
+        let tag = if index == 0 { "th" } else { "td" };
+        write!(f, "<tr>")?;
+        row.iter().try_for_each(|cell| write!(f, "<{tag}>{}", Escaped(cell)))?;
         writeln!(f)?;
     }
     writeln!(f, "</table>")

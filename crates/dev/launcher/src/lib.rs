@@ -9,12 +9,16 @@ pub mod apiserver;
 #[cfg(feature = "cluster")]
 pub mod cluster;
 pub mod etcd;
+#[cfg(feature = "cluster")]
+mod interrupts;
 mod member;
 #[cfg(feature = "cluster")]
 pub mod pki;
 mod ports;
 mod process;
 
+#[cfg(feature = "cluster")]
+pub use interrupts::Interrupts;
 pub use member::Member;
 pub use ports::{free_address, free_ports};
 pub use process::{Log, Process};

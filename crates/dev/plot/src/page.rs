@@ -11,7 +11,8 @@ pre { overflow-x: auto; font-size: 12.5px; }";
 
 /// A page with a title, a report as the terminal has shown it, and pictures.
 pub fn page(title: &str, report: &str, pictures: impl IntoIterator<Item = impl Display>) -> String {
-    let (title, report) = (Text::new(title), Text::new(report));
+    let title = Text::new(title);
+    let report = Text::new(report);
     let pictures: String = pictures.into_iter().map(|picture| format!("{picture}\n")).collect();
     format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>{title}</title>\n\

@@ -329,7 +329,8 @@ impl TimeAxis {
         svg.append(line("grid", [self.left, y], [RIGHT, y]));
 
         for mark in &lane.marks {
-            let (class, x) = (mark.color.to_string(), self.x(mark.from));
+            let class = mark.color.to_string();
+            let x = self.x(mark.from);
             svg.append(mark.wrap(match mark.to {
                 Some(to) => rectangle(&class, [x, y - 5.0], [self.width(mark.from, to), 10.0]).into(),
                 None => Circle::new().set("class", class).set("cx", round(x)).set("cy", y).set("r", 5).into(),

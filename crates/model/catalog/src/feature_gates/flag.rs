@@ -140,7 +140,8 @@ impl ResolvedGates {
 
     /// kube-apiserver 1.34 starts with a disabled dependency, so a gate that nobody has asked for is disabled with it.
     fn follow_dependency(&mut self, gate: Gate, dependency: Gate, is_named: bool) {
-        let (name, dependency) = (gate.name(), dependency.name());
+        let name = gate.name();
+        let dependency = dependency.name();
         if is_named || gate == PROTECTIVE {
             self.errors.push(format!(
                 "{name} depends on {dependency}, which is disabled; set {dependency}=true or {name}=false"

@@ -29,6 +29,7 @@ pub struct ApiEndpoint {
     url: Arc<str>,
     context: Option<Arc<str>>,
     namespace: Option<Arc<str>>,
+    siblings: Arc<[String]>,
     dialer: Dialer,
     has_proxy_url: bool,
     insecure_skip_tls_verify: bool,
@@ -105,7 +106,8 @@ impl ApiEndpoint {
         let endpoint = ApiEndpoint::new(selection.cluster, selection.user, connect_timeout)?;
 
         let namespace = if selection.namespace.is_empty() { None } else { Some(selection.namespace.into()) };
-        Ok(ApiEndpoint { context: Some(selection.context.into()), namespace, ..endpoint })
+        let siblings = selection.siblings.into();
+        Ok(ApiEndpoint { context: Some(selection.context.into()), namespace, siblings, ..endpoint })
     }
 
     /// Like [`load`](Self::load), from flags.
@@ -166,6 +168,7 @@ impl ApiEndpoint {
             url: without_last_slash(&config.server),
             context: None,
             namespace: None,
+            siblings: Arc::default(),
             dialer: config.dialer(connect_timeout)?,
             has_proxy_url: !cluster.entry.proxy_url.is_empty(),
             insecure_skip_tls_verify: cluster.entry.insecure_skip_tls_verify,
@@ -184,6 +187,12 @@ impl ApiEndpoint {
             return Err(EndpointError::Invalid("the server URL must be like https://HOST:PORT".to_owned()));
         }
         Ok(ApiEndpoint { url: without_last_slash(&parsed.url), ..self.clone() })
+    }
+
+    /// URLs of the other contexts of the kubeconfig that have the same user and the same CA. They are probably servers of the
+    /// same cluster, which the caller must check.
+    pub fn siblings(&self) -> &[String] {
+        &self.siblings
     }
 
     /// URL of the server, without a password.

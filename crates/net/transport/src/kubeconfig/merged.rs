@@ -4,6 +4,7 @@
 
 use super::endpoint::EndpointError;
 use super::file::{Cluster, File, User};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Kubeconfig and context that the user of a tool has chosen.
@@ -28,6 +29,8 @@ pub(super) struct Selection {
     pub(super) namespace: String,
     pub(super) cluster: Located<Cluster>,
     pub(super) user: Located<User>,
+    /// URLs of the other contexts that have the same user and the same CA.
+    pub(super) siblings: Vec<String>,
 }
 
 /// Files in the order of their precedence.
@@ -86,6 +89,7 @@ impl Files {
         let current = self.0.iter().map(|file| &*file.entry.current_context).find(|name| !name.is_empty());
         let name = chosen.or(current).ok_or(EndpointError::NoContext)?.to_owned();
 
+        let siblings = self.siblings(&name);
         let context = self.take("context", &name, |file| file.contexts.remove(&name))?.entry;
         let cluster =
             self.take("cluster", &context.cluster, |file| file.clusters.remove(&context.cluster))?;
@@ -96,7 +100,23 @@ impl Files {
         };
         user.entry.name = context.user;
 
-        Ok(Selection { context: name, namespace: context.namespace, cluster, user })
+        Ok(Selection { context: name, namespace: context.namespace, cluster, user, siblings })
+    }
+
+    /// No server with another CA may see the credentials of a context, so one without a CA has no siblings.
+    fn siblings(&self, chosen: &str) -> Vec<String> {
+        let describe = |name: &str| {
+            let context = self.0.iter().find_map(|file| file.entry.contexts.get(name))?;
+            let cluster = self.0.iter().find_map(|file| file.entry.clusters.get(&context.cluster))?;
+            let authority = [&cluster.certificate_authority, &cluster.certificate_authority_data];
+            let has_authority = authority.iter().any(|text| !text.is_empty());
+            has_authority.then_some(((&context.user, authority), &cluster.server))
+        };
+
+        let Some((own, own_url)) = describe(chosen) else { return Vec::new() };
+        let all = self.0.iter().flat_map(|file| file.entry.contexts.keys()).filter_map(|name| describe(name));
+        let others = all.filter(|(identity, url)| *identity == own && *url != own_url);
+        Vec::from_iter(BTreeSet::from_iter(others.map(|(_, url)| url.clone())))
     }
 
     /// Removes an entry from the first file that has it.
@@ -140,6 +160,30 @@ mod tests {
         assert_eq!(selection.user.entry.token, "first");
         assert_eq!(selection.user.directory(), Path::new("/one"));
         assert_eq!(selection.cluster.directory(), Path::new("/two"));
+    }
+
+    #[test]
+    fn siblings_have_the_same_user_and_the_same_authority() {
+        let kubeconfig = "
+clusters:
+- {name: a, cluster: {server: a, certificate-authority-data: ours}}
+- {name: b, cluster: {server: b, certificate-authority-data: ours}}
+- {name: c, cluster: {server: c, certificate-authority-data: ours}}
+- {name: d, cluster: {server: d, certificate-authority-data: theirs}}
+- {name: e, cluster: {server: e}}
+- {name: f, cluster: {server: f}}
+contexts:
+- {name: a, context: {cluster: a, user: admin}}
+- {name: b, context: {cluster: b, user: admin}}
+- {name: c, context: {cluster: c, user: other}}
+- {name: d, context: {cluster: d, user: admin}}
+- {name: e, context: {cluster: e, user: admin}}
+- {name: f, context: {cluster: f, user: admin}}";
+        let entry = File::parse(kubeconfig.as_bytes(), &mut Vec::new()).unwrap();
+        let files = Files(vec![Located { entry, path: PathBuf::new() }]);
+
+        assert_eq!(files.siblings("a"), ["b"]);
+        assert!(files.siblings("e").is_empty() && files.siblings("missing").is_empty());
     }
 
     #[test]

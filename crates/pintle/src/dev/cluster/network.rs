@@ -32,7 +32,8 @@ impl Network {
         let index = |name| {
             self.rows.borrow().iter().position(|row| row.name == name).expect("each process has a row")
         };
-        let (from, to) = (index(from), index(to));
+        let from = index(from);
+        let to = index(to);
         let is_cut = move |rows: &Vec<Row>| {
             let is_off = |index: usize| matches!(rows[index].fault, Some((Fault::Cut, _)));
             is_off(from) || (is_off(to) && rows[from].kind == rows[to].kind)
