@@ -242,6 +242,9 @@ async fn unusable_file_stops_the_start_and_is_not_replaced() {
     std::fs::copy(stranger.path().join("other.crt"), pki.path().join("other.crt")).unwrap();
     revoke(pki.path(), "ca", &["other"]).await.assert_failure("not signed by --issuer");
     revoke(pki.path(), "ca", &["ca"]).await.assert_failure("can't revoke itself");
+    let both = ["alice.crt", "bob.crt"].map(|name| read_to_string(pki.path().join(name)).unwrap());
+    pki.write("both.crt", &both.concat());
+    revoke(pki.path(), "ca", &["both"]).await.assert_failure("not one chain");
     let missing = pki.flag("--crl", "missing.pem");
     ctl(&["revoke", &missing, &pki.flag("--issuer", "ca.crt")]).await.assert_failure("pass --create");
 }

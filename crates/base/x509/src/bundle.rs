@@ -4,6 +4,9 @@ use crate::certificate::Certificate;
 use crate::error::Error;
 use crate::pem::{self, Block, CERTIFICATE};
 
+/// Ends of the labels that may stand in a file of certificates. Any other block, such as PKCS7, may hide one.
+const KNOWN_LABELS: [&str; 5] = [CERTIFICATE, "KEY", "PARAMETERS", "CRL", "REQUEST"];
+
 /// Certificates of the `caBundle` of an API object. Those that cannot be parsed are skipped.
 ///
 /// Upstream: transport.rootCertPool
@@ -48,7 +51,7 @@ pub struct CertificateFile {
     /// Error of the first intact block whose certificate cannot be parsed. Some of Go's readers reject such a
     /// file.
     pub invalid: Option<Error>,
-    /// Number of blocks that begin like a certificate, but are not in `certificates`.
+    /// Number of blocks that may be certificates, but are not in `certificates`.
     pub skipped: usize,
 }
 
@@ -135,7 +138,10 @@ impl CertificateFile {
             return Err(NoCertificate { cause });
         }
 
+        let is_known = |block: &&Block| KNOWN_LABELS.iter().any(|label| block.label.ends_with(label));
+        let has_lost_block = pem::has_base64_beside(text, blocks.iter().filter(is_known));
         let skipped = pem::count_markers(text, CERTIFICATE).saturating_sub(certificates.len());
+        let skipped = skipped.max(has_lost_block.into());
         Ok(CertificateFile { certificates, invalid, skipped })
     }
 }

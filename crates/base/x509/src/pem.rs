@@ -198,6 +198,29 @@ pub fn count_markers(text: &[u8], suffix: &str) -> usize {
     count("-----BEGIN ").max(count("-----END "))
 }
 
+/// Whether the text has a line of base64 that belongs to none of these blocks, which must be in the order of the text. That
+/// finds a lost block whatever has happened to its markers.
+pub(crate) fn has_base64_beside<'a>(text: &[u8], blocks: impl Iterator<Item = &'a Block>) -> bool {
+    let digits: String = blocks.map(|block| BASE64.encode(&block.bytes)).collect();
+    let mut rest = digits.as_str();
+
+    let text = String::from_utf8_lossy(text);
+    let is_digit = |letter: char| letter.is_ascii_alphanumeric() || "+/".contains(letter);
+    // Comments have fingerprints in hexadecimal.
+    let is_base64 = |line: &&str| {
+        line.len() >= LINE_LENGTH
+            && line.chars().all(is_digit)
+            && !line.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
+    for line in text.split(['\n', '\r']).map(str::trim).filter(is_base64) {
+        match rest.split_once(line) {
+            Some((_, after)) => rest = after,
+            None => return true,
+        }
+    }
+    false
+}
+
 /// Block without headers.
 ///
 /// Upstream: pem.Encode

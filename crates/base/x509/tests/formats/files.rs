@@ -34,11 +34,14 @@ fn damaged_blocks_do_not_spoil_a_bundle() {
 #[test]
 fn file_is_used_whole_or_refused() {
     let good = certificate();
-    assert_eq!(CertificateFile::whole(good.repeat(2).as_bytes()).unwrap().len(), 2);
+    let with_key = format!("{good}{}\n{}{good}", "AB".repeat(32), pem::encode("PRIVATE KEY", &key()));
+    assert_eq!(CertificateFile::whole(with_key.as_bytes()).unwrap().len(), 2);
 
     let indented = format!("  {}", good.replace('\n', "\n  "));
     let glued = good.trim_end().repeat(2);
-    for damaged in [&good[..150], &good[150..], &indented, &glued] {
+    let autocorrected = good.replace("-----", "—–");
+    let other_label = good.replace(CERTIFICATE, "PKCS7");
+    for damaged in [&good[..150], &good[150..], &indented, &glued, &autocorrected, &other_label] {
         let error = CertificateFile::whole(format!("{good}{damaged}").as_bytes()).unwrap_err();
         assert!(matches!(error, NotWhole::Damaged), "{damaged}");
     }

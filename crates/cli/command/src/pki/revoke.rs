@@ -198,7 +198,12 @@ fn find_issuer<'a>(
 
 fn issued_certificate(source: &CertificateSource, issuer: &Certificate) -> Result<Revoked, Failure> {
     let path = &source.path;
-    let certificate = certificates(path, &source.content)?.swap_remove(0);
+    let mut chain = certificates(path, &source.content)?;
+    if !chain.is_sorted_by(|certificate, next| certificate.is_issued_by(next)) {
+        let help = "nothing was changed; pass each certificate that you want to revoke in a file of its own";
+        return Err(invalid(path, &"the file has several certificates that are not one chain", help));
+    }
+    let certificate = chain.swap_remove(0);
     if certificate.der == issuer.der {
         return Err(invalid(
             path,

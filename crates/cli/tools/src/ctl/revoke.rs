@@ -18,7 +18,7 @@ const FILE_HELP: &str = "name a certificate in PEM or DER, or a kubeconfig file"
 /// Flags of `revoke`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct RevokeArgs {
-    /// Certificates, of which the first in each file is revoked; or kubeconfig files, with all their users
+    /// Files with one certificate each, which its issuers may follow; or kubeconfig files, with all their users
     #[arg(value_name = "CERTIFICATE")]
     certificates: Vec<PathBuf>,
     /// Serial number of a certificate: serial=5C1F0A77 as openssl prints it, 0x5c1f0a77, 5c:1f:0a:77, or
