@@ -1,4 +1,4 @@
-//! Text files, however an editor has saved them: in UTF-8 or UTF-16, with a byte order mark, or with CRLF line ends.
+//! Text files, however an editor has saved them: in UTF-8 or UTF-16, with a byte order mark, or with CRLF or CR line ends.
 //!
 //! YAML files don't need this module, because the YAML parser decodes the same forms itself, as upstream's does.
 
@@ -49,27 +49,44 @@ pub fn read_text_or_bytes(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
 /// # Errors
 /// [`NotText`].
 pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
-    match decode_lossy(bytes) {
+    match decode_lossy(bytes)? {
         (text, None) => Ok(text),
         (_, Some(error)) => Err(error),
     }
 }
 
-/// Like [`decode`], but invalid bytes become U+FFFD, and the error is returned beside the text.
-pub fn decode_lossy(bytes: &[u8]) -> (String, Option<NotText>) {
+/// Like [`decode`], but in an encoding of single bytes, such as Latin-1, the invalid ones become U+FFFD. Their error is
+/// returned beside the text.
+///
+/// # Errors
+/// If whole lines would be lost, because a part of the bytes is UTF-16.
+pub fn decode_lossy(bytes: &[u8]) -> Result<(String, Option<NotText>), NotText> {
     let (text, encoding, has_errors) = encoding_rs::UTF_8.decode(bytes);
     // Files that were joined keep their byte order marks.
-    let text = text.replace("\r\n", "\n").replace("\n\u{feff}", "\n");
+    let text = text.replace("\r\n", "\n").replace('\r', "\n").replace("\n\u{feff}", "\n");
+    let error_at = |position: usize| NotText { line: text[..position].split('\n').count() };
 
-    let is_valid = |line: &str| {
-        // UTF-16 without a byte order mark, or after UTF-8, is valid UTF-8 with many NULs.
-        let has_invalid = line.contains('\0') || (has_errors && line.contains(char::REPLACEMENT_CHARACTER));
-        // Nearly all bytes are valid UTF-16, so a line that `echo` has appended shows only as one without ASCII.
-        let is_appended = encoding != encoding_rs::UTF_8 && line.starts_with(|first: char| !first.is_ascii());
-        !has_invalid && !is_appended
-    };
-    let error = text.split('\n').position(|line| !is_valid(line)).map(|index| NotText { line: index + 1 });
-    (text, error)
+    // UTF-16 without a byte order mark, or after UTF-8, is valid UTF-8 with many NULs.
+    if let Some(position) = text.find('\0') {
+        return Err(error_at(position));
+    }
+    let invalid = text.find(char::REPLACEMENT_CHARACTER).filter(|_| has_errors);
+    if encoding != encoding_rs::UTF_8
+        && let Some(position) = invalid.or_else(|| appended_bytes(&text))
+    {
+        return Err(error_at(position));
+    }
+
+    let error = invalid.map(error_at);
+    Ok((text, error))
+}
+
+/// Nearly all bytes are valid UTF-16, so the UTF-8 that `echo` appends decodes to letters, none of which is ASCII. It begins
+/// a line, or ends the text. In the formats that are read here, ASCII stands in both places.
+fn appended_bytes(text: &str) -> Option<usize> {
+    let line_starts = std::iter::once(0).chain(text.match_indices('\n').map(|(position, _)| position + 1));
+    let last = text.char_indices().next_back().map(|(position, _)| position);
+    line_starts.chain(last).find(|position| text[*position..].starts_with(|letter: char| !letter.is_ascii()))
 }
 
 fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
@@ -92,8 +109,11 @@ mod tests {
         let windows = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
         let little_endian = Vec::from_iter(windows.encode_utf16().flat_map(u16::to_le_bytes));
         let big_endian = Vec::from_iter(windows.encode_utf16().flat_map(u16::to_be_bytes));
+        let classic_mac = clean.replace('\n', "\r");
 
-        for bytes in [clean.as_bytes(), windows.as_bytes(), &little_endian, &big_endian] {
+        for bytes in
+            [clean.as_bytes(), windows.as_bytes(), classic_mac.as_bytes(), &little_endian, &big_endian]
+        {
             assert_eq!(decode(bytes).unwrap(), clean);
         }
     }
@@ -114,6 +134,9 @@ mod tests {
         for appended in [&b"second,user,2\n"[..], &big_endian] {
             assert_eq!(decode(&[&little_endian, appended].concat()), Err(NotText { line: 2 }));
         }
+        let without_line_end = &little_endian[..little_endian.len() - 4];
+        let appended = [without_line_end, b"\nsecond,user,22\n"].concat();
+        assert_eq!(decode_lossy(&appended), Err(NotText { line: 1 }));
         assert_eq!(decode(&little_endian.repeat(2)).unwrap(), "first,user,1\n".repeat(2));
     }
 

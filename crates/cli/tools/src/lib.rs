@@ -17,6 +17,7 @@ pub mod load;
 pub mod manifests;
 pub mod top;
 pub mod trace;
+pub mod unquoted_time;
 
 pub use setup::{init, install, kubeconfig, restore};
 pub use undo::{revert, undelete};

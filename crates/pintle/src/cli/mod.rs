@@ -135,6 +135,7 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
         _ => {}
     }
 
+    pintle_tools::unquoted_time::check(&words)?;
     match program.try_get_matches_from_mut(&words) {
         Ok(matches) => of_matches(&matches, &flags, configuration),
         Err(error) if is_no_error(error.kind()) => Ok(CliCommand::Print(error.render().to_string())),

@@ -21,6 +21,19 @@ fn command_line_definition_is_valid() {
 }
 
 #[test]
+fn time_without_quotes_or_with_a_sign_gets_advice() {
+    for (line, advice) in [
+        ("pintle history --since 2026-12-28 03:00", "write --since '2026-12-28 03:00'"),
+        ("pintle undelete deploy/web --at=20m ago", "write --at '20m ago'"),
+        ("pintle revert -A --since -1h", "an age has no sign"),
+    ] {
+        let error = parse(line).unwrap_err();
+        assert!(error.contains(advice), "{line}: {error}");
+    }
+    assert!(parse("pintle history --since 03:00 pods").is_ok());
+}
+
+#[test]
 fn version_texts() {
     let own = format!("pintle {} (Kubernetes v1.36.2)", env!("CARGO_PKG_VERSION"));
     assert_eq!(output("pintle version"), format!("{own} commit unknown\n"));

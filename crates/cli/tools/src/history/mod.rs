@@ -54,10 +54,10 @@ pub struct HistoryArgs {
     #[arg(short = 'A', long, conflicts_with = "namespace")]
     all_namespaces: bool,
     /// Start of the list: 2h, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812 [default: 15m]
-    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse)]
     since: Option<Moment>,
     /// Print the object as it was at this time or revision
-    #[arg(long, value_name = "TIME", value_parser = Moment::parse, requires = "object")]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse, requires = "object")]
     #[arg(conflicts_with_all = ["user", "limit"])]
     at: Option<Moment>,
     /// Show only the changes of this user, or of a client that has impersonated others under this name

@@ -12,7 +12,8 @@ use serde::de::IgnoredAny;
 /// The objects of a source, with the items of lists in place of the lists.
 pub(super) fn objects(name: &str, bytes: &[u8]) -> Result<Vec<Manifest>, ManifestError> {
     // kubectl replaces invalid bytes too. They are often in a comment of a file in Latin-1.
-    let (text, error) = pintle_input::file::decode_lossy(bytes);
+    let (text, error) = pintle_input::file::decode_lossy(bytes)
+        .map_err(|source| ManifestError::NotText { name: name.to_owned(), source })?;
     if let Some(error) = error {
         errln!("warning: {name}: invalid bytes are replaced by U+FFFD: {error}");
     }

@@ -13,6 +13,8 @@ use std::process::ExitStatus;
 pub enum ManifestError {
     #[error("{name}: {source}")]
     Unreadable { name: String, source: io::Error },
+    #[error("{name}: {source}")]
+    NotText { name: String, source: pintle_input::file::NotText },
     #[error("{0}: larger than {max} MiB", max = SOURCE_BYTES_MAX >> 20)]
     TooLarge(String),
     #[error("{0}: more than {DEPTH_MAX} levels of directories or kustomizations; is there a cycle?")]

@@ -71,7 +71,10 @@ impl YamlError {
 
         let problem = self.0.strip_prefix("yaml: ").unwrap_or(&self.0);
         let problem = problem.split([':', '\'', '"', '`']).next().unwrap_or_default();
-        format!("invalid YAML ({}); put values with special characters in quotes", problem.trim_end())
+        format!(
+            "invalid YAML ({}); save the file as UTF-8, and put values with special characters in quotes",
+            problem.trim_end()
+        )
     }
 
     /// Error without a line number.

@@ -26,7 +26,7 @@ pub(in crate::ctl) struct FromArchiveArgs {
     #[arg(long, value_name = "URL", conflicts_with = "file", help_heading = HEADING)]
     pub(in crate::ctl) from: Option<String>,
     /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
-    #[arg(long, value_name = "TIME", conflicts_with = "file", help_heading = HEADING)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with = "file", help_heading = HEADING)]
     #[arg(value_parser = crate::history_client::Moment::parse_target)]
     to_time: Option<Target>,
     /// Revision to restore

@@ -39,7 +39,7 @@ pub struct SourceArgs {
     pub from: Option<String>,
     /// Time in the archive: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
     /// [default: its end]
-    #[arg(long, value_name = "TIME", value_parser = crate::history_client::Moment::parse_target, requires = "from", help_heading = HEADING)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = crate::history_client::Moment::parse_target, requires = "from", help_heading = HEADING)]
     pub(crate) at: Option<Target>,
     /// Revision in the archive, in place of a time
     #[arg(long, alias = "to-revision", value_name = "REVISION", requires = "from", conflicts_with = "at", help_heading = HEADING, hide_short_help = true)]

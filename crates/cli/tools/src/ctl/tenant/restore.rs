@@ -49,7 +49,7 @@ pub(in crate::ctl) struct RestoreArgs {
     #[arg(long, value_name = "URL", env = "PINTLE_ARCHIVE", hide_env_values = true)]
     from: String,
     /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
-    #[arg(long, value_name = "TIME", value_parser = crate::history_client::Moment::parse_target, required_unless_present = "to_revision")]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = crate::history_client::Moment::parse_target, required_unless_present = "to_revision")]
     to_time: Option<Target>,
     /// Revision to restore
     #[arg(long, value_name = "REVISION", conflicts_with = "to_time")]

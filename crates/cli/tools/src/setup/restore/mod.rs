@@ -48,7 +48,7 @@ pub struct RestoreArgs {
     #[arg(value_name = "SNAPSHOT", required_unless_present_any = ["to_time", "from"], conflicts_with_all = ["to_time", "from"])]
     snapshot: Option<PathBuf>,
     /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00', the most recent 03:00, '10m ago', or revision=N
-    #[arg(long, value_name = "TIME", value_parser = crate::history_client::Moment::parse_target)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = crate::history_client::Moment::parse_target)]
     to_time: Option<Target>,
     /// Directory or s3:// URL of the backups, in place of this member's history; without --to-time, their last moment
     #[arg(long, value_name = "URL")]

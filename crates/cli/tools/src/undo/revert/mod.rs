@@ -50,11 +50,11 @@ pub struct RevertArgs {
     #[arg(short = 'A', long, conflicts_with_all = ["object", "namespace"])]
     all_namespaces: bool,
     /// Undo the changes after this moment: 20m, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812
-    #[arg(long, visible_alias = "to", alias = "at", value_name = "TIME", value_parser = Moment::parse)]
+    #[arg(long, visible_alias = "to", alias = "at", value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse)]
     #[arg(required_unless_present = "plan")]
     since: Option<Moment>,
     /// Keep the changes after this moment
-    #[arg(long, value_name = "TIME", value_parser = Moment::parse)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse)]
     until: Option<Moment>,
     /// Undo only the changes of this user, as `pintle history` names it; may be repeated
     #[arg(long, value_name = "NAME")]

@@ -51,7 +51,7 @@ pub struct UndeleteArgs {
     #[arg(short, long, value_name = "FILE", conflicts_with = "plan")]
     filename: Vec<PathBuf>,
     /// Take the objects of this time, in place of those before the last deletion: 20m, 03:00, RFC 3339, revision=8812
-    #[arg(long, value_name = "TIME", value_parser = Moment::parse, conflicts_with = "plan")]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse, conflicts_with = "plan")]
     at: Option<Moment>,
     /// Take the objects from a backup of any cluster: a snapshot of etcd or Pintle, also packed with gzip, zip or zstd, or the
     /// directory or s3:// URL of an archive
