@@ -5,7 +5,7 @@ use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use crate::manifests::{MANAGED_BY, PROGRAM, RUN_ID, RUN_LABEL};
 use crate::objects::NAMESPACE;
-use crate::progress::for_each;
+use crate::progress::{for_each, note};
 use crate::{cluster, crds};
 use bytes::Bytes;
 use http::StatusCode;
@@ -32,9 +32,22 @@ pub(crate) enum Runs {
     All,
 }
 
-/// Returns the number of namespaces.
+/// Returns the number of namespaces. Each server gets a turn, because a fault may have outlasted the run.
 pub(crate) async fn run(endpoints: &[ApiEndpoint], runs: Runs) -> Result<usize, Failure> {
-    let client = &retry(async || Client::connect_to(endpoints, 0).await).await?;
+    let last = endpoints.len() - 1;
+    for server in 0..last {
+        match run_on(endpoints, server, runs).await {
+            Ok(namespaces) => return Ok(namespaces),
+            Err(failure) => {
+                note(format_args!("warning: the cleanup goes on with the next server: {failure}"))
+            }
+        }
+    }
+    run_on(endpoints, last, runs).await
+}
+
+async fn run_on(endpoints: &[ApiEndpoint], server: usize, runs: Runs) -> Result<usize, Failure> {
+    let client = &retry(async || Client::connect_to(endpoints, server).await).await?;
     let query = match runs {
         Runs::This => format!("labelSelector={MANAGED_BY}%3D{PROGRAM},{RUN_LABEL}%3D{}", *RUN_ID),
         Runs::All => format!("labelSelector={MANAGED_BY}%3D{PROGRAM}"),

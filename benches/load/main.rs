@@ -172,7 +172,7 @@ fn main() -> ExitCode {
     let outcome = runtime.map_err(Failure::from).and_then(|runtime| runtime.block_on(args.run()));
 
     outcome.unwrap_or_else(|error| {
-        eprintln!("error: {error}");
+        progress::note(format_args!("error: {error}"));
         ExitCode::from(if matches!(error, Failure::Interrupted) {
             Verdict::Interrupted
         } else {

@@ -1,10 +1,17 @@
-//! Progress bars.
+//! Progress bars, and notes about a run.
 
 use crate::failure::Failure;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use std::fmt::Display;
+use std::io::{self, Write};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+
+/// Prints a line to standard error. `eprintln!` would panic after the terminal or the pipe is closed, and skip the cleanup.
+pub(crate) fn note(line: impl Display) {
+    let _closed = writeln!(io::stderr(), "{line}");
+}
 
 /// Progress bar with this length and message.
 pub(crate) fn bar(length: u64, message: &'static str) -> ProgressBar {

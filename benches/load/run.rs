@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::interrupt::Signals;
 use crate::local;
 use crate::measure::{Measured, used};
+use crate::progress::note;
 use crate::report::{OutputArgs, Reporter, Thresholds, Verdict};
 use crate::servers::EndpointArgs;
 use pintle_transport::ApiEndpoint;
@@ -71,7 +72,7 @@ impl RunArgs {
             return verdict.map(Verdict::into);
         };
         if let Err(error) = verdict {
-            eprintln!("error: {error}");
+            note(format_args!("error: {error}"));
         }
         Err(Failure::Wrong(format!(
             "objects of the test may be left: {reason}\nhelp: run `pintle-load clean`"

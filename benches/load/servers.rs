@@ -3,6 +3,7 @@
 use crate::args::duration;
 use crate::client::{Client, request_timeout};
 use crate::failure::Failure;
+use crate::progress::note;
 use clap::Args;
 use pintle_meta::Object;
 use pintle_soak::Call;
@@ -84,7 +85,7 @@ impl EndpointArgs {
             if let Err(failure) =
                 timeout(SIBLING_TIMEOUT, check).await.unwrap_or(Err(Failure::Timeout(SIBLING_TIMEOUT)))
             {
-                eprintln!("warning: another server of the kubeconfig gets no load: {failure}");
+                note(format_args!("warning: another server of the kubeconfig gets no load: {failure}"));
             }
         }
         Ok(endpoints)
@@ -158,8 +159,8 @@ async fn warn_if_not_optimized(endpoint: &ApiEndpoint) -> Result<(), Failure> {
         && version.text_at(&["gitVersion"]).ends_with("+pintle")
         && version.text_at(&["buildDate"]).is_empty()
     {
-        eprintln!("warning: the server has no build date, so it is probably not optimized");
-        eprintln!("help: measure a release build of the server");
+        note("warning: the server has no build date, so it is probably not optimized");
+        note("help: measure a release build of the server");
     }
     Ok(())
 }

@@ -90,7 +90,10 @@ impl Actor {
                 {
                     self.recorder.record(RETRIED, Scope::Object, start.elapsed(), 0);
                 }
-                Err(failure) => return Err(failure),
+                Err(failure) => {
+                    self.recorder.waited_in_vain(name, start.elapsed());
+                    return Err(failure);
+                }
             }
 
             sleep(delay).await;

@@ -76,6 +76,12 @@ impl Recorder {
         self.latencies.lock().entry((scope, name)).or_default().record(latency);
     }
 
+    /// Records the wait of a request for a single object that has failed.
+    pub(super) fn waited_in_vain(&self, name: &'static str, wait: Duration) {
+        self.meter.waited_in_vain(wait, 1);
+        self.latencies.lock().entry((Scope::Object, name)).or_default().record(wait);
+    }
+
     /// Forgets the latencies of watches that were resumed while the cluster started.
     pub(super) fn forget_latencies(&self) {
         self.latencies.lock().clear();

@@ -10,6 +10,7 @@ use crate::failure::Failure;
 use crate::interrupt::interrupted;
 use crate::measure::{Measured, Meter, measure, measure_until_aborted, used};
 use crate::namespaces::make_namespaces;
+use crate::progress::note;
 use crate::report::Details;
 use clap::Args;
 use definitions::{Definitions, MEAN_SIZE};
@@ -178,7 +179,7 @@ impl PhaseReport<'_> {
                 .map(|it| if highest > highest_before { highest } else { it.most }),
         };
 
-        eprintln!("{name}: {phase}");
+        note(format_args!("{name}: {phase}"));
         self.phases.push(phase);
         Ok(result.expect("the phase has succeeded"))
     }

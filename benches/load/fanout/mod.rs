@@ -249,6 +249,10 @@ impl Watchers {
                 if meter.count() > progress.0 {
                     progress = (meter.count(), Instant::now());
                 } else if progress.1.elapsed() > request_timeout() {
+                    meter.incident(format!(
+                        "no event for {:?}; those that are due count as missed",
+                        request_timeout()
+                    ));
                     return;
                 }
             }

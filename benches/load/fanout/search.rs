@@ -4,6 +4,7 @@
 use super::{Delivery, Fanout, Watchers};
 use crate::failure::Failure;
 use crate::measure::{Incident, Limit, Sample};
+use crate::progress::note;
 use serde::Serialize;
 use std::fmt;
 use std::time::Duration;
@@ -83,7 +84,7 @@ pub(super) async fn run(
     let mut course = Course::default();
     let mut bounds = Bounds::default();
     let mut load = first.clone();
-    eprintln!("{HEADER}");
+    note(HEADER);
 
     loop {
         let mut outcome = Outcome::Missed;
@@ -151,7 +152,7 @@ impl Course {
             passed: outcome == Outcome::Passed,
         };
         if outcome != Outcome::Fatal {
-            eprintln!("{step}");
+            note(&step);
         }
         self.steps.push(step);
 
@@ -180,6 +181,7 @@ impl Course {
         let is_lower_bound =
             limit.is_none() || measured.aborted.is_some() || next.is_none_or(|step| !step.generator_kept_up);
         let highest = match events_per_second {
+            None if measured.aborted.is_some() => "not determined".to_owned(),
             None => "none".to_owned(),
             Some(rate) if is_lower_bound => format!("at least {rate:.0} events per second"),
             Some(rate) => format!("{rate:.0} events per second"),

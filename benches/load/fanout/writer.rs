@@ -34,7 +34,7 @@ pub(super) struct Writer {
 
 /// The writes of one measurement so far.
 pub(super) struct Tally {
-    acknowledged: Meter,
+    meter: Meter,
     failed: Cell<u64>,
     unsent: Cell<u64>,
 }
@@ -101,11 +101,12 @@ impl Writer {
                 let _permit = in_flight.acquire().await.expect("the semaphore is never closed");
                 if start.elapsed() > patience {
                     tally.unsent.update(|count| count + 1);
+                    tally.waited_in_vain(start, args, shared);
                     shared
                         .meter
                         .failed(format!("a write was not sent, as it was more than {patience:?} late"));
                 } else {
-                    self.update(index, args.encoding, start, shared, tally).await?;
+                    self.update(index, args, start, shared, tally).await?;
                 }
                 bar.inc(1);
             }
@@ -123,22 +124,24 @@ impl Writer {
     async fn update(
         &self,
         index: usize,
-        encoding: Encoding,
+        args: &Fanout,
         start: Instant,
-        Shared { ledger, meter, .. }: &Shared,
+        shared: &Shared,
         tally: &Tally,
     ) -> Result<(), Failure> {
+        let Shared { ledger, meter, .. } = shared;
         let object = &self.objects[index];
         let change = ledger.next_change(index);
         let stamp = Stamp { object: index as u32, change, sent: (start - meter.started).as_nanos() as u64 };
-        let call = encoding.update(object.path(), &object.document(&stamp.text()))?;
+        let call = args.encoding.update(object.path(), &object.document(&stamp.text()))?;
 
         let outcome = self.pool.client(index).discard(&call).await;
         ledger.settle(index, change, outcome.is_ok());
         match outcome {
-            Ok(()) => tally.acknowledged.took(start.elapsed(), 0),
+            Ok(()) => tally.meter.took(start.elapsed(), 0),
             Err(failure) => {
                 tally.failed.update(|count| count + 1);
+                tally.waited_in_vain(start, args, shared);
                 meter.note(&failure);
             }
         }
@@ -148,15 +151,21 @@ impl Writer {
 
 impl Tally {
     pub(super) fn new() -> Tally {
-        Tally { acknowledged: Meter::new(), failed: Cell::new(0), unsent: Cell::new(0) }
+        Tally { meter: Meter::new(), failed: Cell::new(0), unsent: Cell::new(0) }
+    }
+
+    /// A write that has failed, or was given up, has held back an event for each of its watchers.
+    fn waited_in_vain(&self, start: Instant, args: &Fanout, shared: &Shared) {
+        self.meter.waited_in_vain(start.elapsed(), 1);
+        shared.meter.waited_in_vain(start.elapsed(), args.events_per_write().ceil() as u64);
     }
 
     pub(super) fn writes(&self) -> Writes {
         Writes {
-            acknowledged: self.acknowledged.count(),
+            acknowledged: self.meter.count(),
             failed: self.failed.get(),
             unsent: self.unsent.get(),
-            latency_milliseconds: self.acknowledged.latencies().percentiles(),
+            latency_milliseconds: self.meter.latencies().percentiles(),
         }
     }
 }

@@ -31,7 +31,11 @@ impl Default for Latencies {
 
 impl Latencies {
     pub(crate) fn record(&mut self, time: Duration) {
-        self.0.record(time.min(LONGEST).as_micros() as u64).expect("the histogram grows");
+        self.record_many(time, 1);
+    }
+
+    pub(crate) fn record_many(&mut self, time: Duration, count: u64) {
+        self.0.record_n(time.min(LONGEST).as_micros() as u64, count).expect("the histogram grows");
     }
 
     pub(crate) fn add(&mut self, other: &Latencies) {

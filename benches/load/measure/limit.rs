@@ -32,9 +32,13 @@ pub(crate) enum Limit {
 }
 
 impl Limit {
-    /// Whether something has run out of CPU time. The other limits are only inferred from a load that was too much.
+    /// Whether a measured process has run out of CPU time. The other limits are only inferred from a load that was too much.
     pub(crate) fn is_cpu_time(&self) -> bool {
-        matches!(self, Limit::Generator | Limit::Process { .. } | Limit::Machine { .. })
+        match self {
+            Limit::Generator | Limit::Process { .. } => true,
+            Limit::Machine { process, .. } => process != OTHERS,
+            Limit::Waiting { .. } | Limit::Remote => false,
+        }
     }
 
     pub(crate) fn find(

@@ -32,6 +32,8 @@ struct Shard(Mutex<(Latencies, u64)>);
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     pub(super) all: Latencies,
+    /// The waits of requests that have failed.
+    failed: Latencies,
     pub(super) bytes: u64,
     /// Since the last sample.
     recent: Latencies,
@@ -75,8 +77,17 @@ impl Meter {
     pub(crate) fn record(&self, start: Instant, bytes: Result<usize, Failure>) {
         match bytes {
             Ok(bytes) => self.took(start.elapsed(), bytes),
-            Err(failure) => self.note(&failure),
+            Err(failure) => {
+                self.waited_in_vain(start.elapsed(), 1);
+                self.note(&failure);
+            }
         }
+    }
+
+    /// Records the wait for this number of responses or events that have not come. Otherwise a shorter timeout would
+    /// improve the latency.
+    pub(crate) fn waited_in_vain(&self, wait: Duration, count: u64) {
+        self.totals.lock().failed.record_many(wait, count);
     }
 
     /// Counts a failure together with the others of its kind, which differ in their objects.
@@ -127,8 +138,12 @@ impl Meter {
         self.totals().all.count()
     }
 
+    /// Of all requests, also those that have failed.
     pub(crate) fn latencies(&self) -> Latencies {
-        self.totals().all.clone()
+        let totals = self.totals();
+        let mut latencies = totals.all.clone();
+        latencies.add(&totals.failed);
+        latencies
     }
 
     /// The number of failures of each kind, by the text of the first one.
@@ -189,6 +204,18 @@ mod tests {
 
         let expected = [("PUT /a: 409 Conflict: no".to_owned(), 2), ("PUT /c: 410 Gone: no".to_owned(), 1)];
         assert_eq!(meter.failures(), expected.into());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn wait_of_a_failed_request_is_a_latency() {
+        let meter = Meter::new();
+        let start = Instant::now();
+        meter.record(start, Ok(0));
+        advance(Duration::from_secs(3)).await;
+        meter.record(start, Err(Failure::Timeout(Duration::from_secs(3))));
+
+        assert_eq!(meter.count(), 1);
+        assert!(meter.latencies().quantile(0.99) >= Duration::from_secs(3));
     }
 
     #[tokio::test(start_paused = true)]

@@ -203,13 +203,11 @@ impl<'a> Sampler<'a> {
                 / after.total.saturating_sub(before.total).max(1) as f64,
         });
 
-        let (latencies, bytes) = {
-            let totals = self.meter.totals();
-            (totals.all.clone(), totals.bytes)
-        };
+        let latencies = self.meter.latencies();
+        let bytes = self.meter.totals().bytes;
         Measured {
             seconds,
-            count: latencies.count(),
+            count: self.meter.count(),
             generator: Generator::judge(own_cores, &delays, latencies.quantile(0.99)),
             latencies,
             bytes,

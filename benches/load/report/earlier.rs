@@ -1,6 +1,6 @@
 //! The comparison with the JSON file of an earlier run.
 
-use super::Details;
+use super::{Details, Verdict};
 use crate::failure::Failure;
 use crate::measure::{Measured, Percentiles};
 use serde::{Deserialize, Serialize};
@@ -12,6 +12,7 @@ use std::path::Path;
 #[serde(rename_all = "camelCase")]
 pub(super) struct Earlier {
     pub(super) title: String,
+    pub(super) verdict: Verdict,
     per_second: f64,
     latency_milliseconds: Percentiles,
     cpu_microseconds_each: Option<f64>,

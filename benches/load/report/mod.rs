@@ -74,6 +74,9 @@ impl<'a> Reporter<'a> {
         if let Some(earlier) = self.earlier.as_ref().filter(|earlier| earlier.title != measured.title) {
             measured.facts.push(("WARNING", format!("the earlier run had another load: {}", earlier.title)));
         }
+        if self.earlier.as_ref().is_some_and(|earlier| earlier.verdict == Verdict::Interrupted) {
+            measured.facts.push(("WARNING", "the earlier run was interrupted".to_owned()));
+        }
 
         let report = Report { measured: &measured, servers, machine: Machine::look(), changes, judgement };
         let table = table::table(&report);
@@ -85,7 +88,9 @@ impl<'a> Reporter<'a> {
         if let Some(path) = &self.to.plot {
             write(path, plot::page(&measured, &table).as_bytes())?;
         }
-        printed?;
+        if report.judgement.verdict == Verdict::Passed {
+            printed?;
+        }
         Ok(report.judgement.verdict)
     }
 }

@@ -13,14 +13,13 @@ use crate::control_plane::{ControlPlane, Deployment, Program};
 use crate::failure::Failure;
 use crate::interrupt::Signals;
 use crate::measure::Meter;
-use crate::progress::bar;
+use crate::progress::{bar, note};
 use crate::report::{OutputArgs, check_failures, write};
 use crate::servers::EndpointArgs;
 use crate::webhook::Webhook;
 use pintle_soak::{Options, Report, Workload};
 use pintle_transport::ApiEndpoint;
 use sampler::Sampler;
-use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -99,7 +98,7 @@ async fn run_on_cluster(
     let Err(reason) = cleaned else { return outcome };
 
     if let Err(error) = outcome {
-        eprintln!("error: {error}");
+        note(format_args!("error: {error}"));
     }
     Err(Failure::Wrong(format!("objects of the test may be left: {reason}\nhelp: run `pintle-load clean`")))
 }
@@ -266,8 +265,7 @@ impl Signals {
             result = &mut step => return result.map_err(|error| Failure::Server(error.to_string())),
             () = self.next() => {}
         }
-        // After SIGHUP the terminal is gone, and the cleanup must still run.
-        let _closed = writeln!(std::io::stderr(), "interrupted; waiting for the requests in flight");
+        note("interrupted; waiting for the requests in flight");
 
         tokio::select! {
             _ = timeout(GRACE_PERIOD, step) => {}

@@ -64,6 +64,20 @@ async fn failed_writes_are_counted_and_owe_no_events() {
 }
 
 #[tokio::test]
+async fn search_cleans_up_if_nobody_reads_its_steps() {
+    let server = start_with(&[]);
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let mut command = load(&server, &format!("{WATCH} --find-rate --max-rate 20 --max-p99 1m"));
+    let child = command.stdout(std::process::Stdio::null()).stderr(writer).kill_on_drop(true).status();
+
+    assert_eq!(tokio::time::timeout(RUN_MAX, child).await.unwrap().unwrap().code(), Some(0));
+    let mut admin = server.connect(Identity::Admin, Protocol::H2).await;
+    assert_eq!(objects_of_load(&mut admin, "configmaps").await, []);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn lease_is_renewed_again_after_a_lost_response() {
     let server = with_fault("fault: lostResponse, verbs: [update], namespaces: ['load-*'], count: 1");
     let ended = try_run(&server, "requests lease --clients 1 --count 10 --rate 100 --max-errors 1").await;
