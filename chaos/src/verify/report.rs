@@ -202,8 +202,9 @@ impl Report {
 
     /// The longest gap of each operation on any server that has begun between this fault and the next one.
     pub(super) fn gaps_after(&self, fault: usize) -> [(Operation, Option<Gap>); Operation::ALL.len()] {
-        let from = self.faults[fault].at.saturating_sub(REPORT_DELAY_MAX);
-        let until = self.faults.get(fault + 1).map_or(Duration::MAX, |next| next.at);
+        let begun = |fault: &Fault| fault.at.saturating_sub(REPORT_DELAY_MAX);
+        let from = begun(&self.faults[fault]);
+        let until = self.faults.get(fault + 1).map_or(Duration::MAX, begun);
         Operation::ALL.map(|operation| (operation, gaps::longest_within(&self.gaps, operation, from..until)))
     }
 
