@@ -134,7 +134,9 @@ impl Directory {
         let signer = Signer::parse(&certificate, &key).ok_or_else(mismatch)?;
         self.signers.insert(pair, signer);
 
-        let expiry = self.note_expiry(&certificate)?;
+        let expiry = self
+            .note_expiry(&certificate)
+            .map_err(|error| failed(format!("{}: {error}", self.path(&pair.certificate()).display())))?;
         if expiry < now.unix_timestamp() + i64::from(validity_seconds) {
             self.changes.warnings.push(format!(
                 "the CA {} is valid only until {}; docs/operations/certificates.md says how to extend it",
