@@ -237,6 +237,22 @@ async fn watches_move_from_lagging_member() {
     assert!(lagging.watches.is_empty());
 }
 
+/// A status makes a member measure its files, which is too much work for four times a second.
+#[tokio::test]
+async fn quiet_member_is_not_asked_for_its_status() {
+    let (first, second, client) =
+        two(|options| Options { lag_timeout: Duration::from_secs(3600), ..options }).await;
+    first.on_txn(|_| None);
+    second.on_txn(|_| None);
+    let statuses = || [&first, &second].map(|member| member.script.statuses.load(Ordering::SeqCst));
+    let before = statuses();
+
+    let unanswered = tokio::time::timeout(Duration::from_secs(1), client.txn(write())).await;
+
+    assert!(unanswered.is_err(), "{unanswered:?}");
+    assert_eq!(statuses(), before);
+}
+
 /// A relay to a member that stops at `freeze` as a frozen process does: its connection stays open, and nothing passes.
 async fn relay(listener: TcpListener, member: SocketAddr, freeze: &Notify) -> Infallible {
     let (mut client, _) = listener.accept().await.expect("the client connects");

@@ -58,6 +58,7 @@ pub(crate) struct Scripts {
     pub(crate) leader: AtomicU64,
     pub(crate) ranges: AtomicUsize,
     pub(crate) txns: AtomicUsize,
+    pub(crate) statuses: AtomicUsize,
     /// Whether the last range and transaction required a leader.
     pub(crate) wanted_leader: Mutex<(bool, bool)>,
 }
@@ -246,6 +247,7 @@ impl Default for Scripts {
             leader: AtomicU64::new(1),
             ranges: AtomicUsize::new(0),
             txns: AtomicUsize::new(0),
+            statuses: AtomicUsize::new(0),
             wanted_leader: Mutex::new((false, false)),
         }
     }
@@ -415,6 +417,7 @@ impl Maintenance for Member {
         &self,
         _: Request<wire::StatusRequest>,
     ) -> Result<Response<wire::StatusResponse>, Status> {
+        self.script.statuses.fetch_add(1, Ordering::SeqCst);
         let member_id = self.script.id.load(Ordering::SeqCst);
         let revision = self.script.revision.load(Ordering::SeqCst);
         let mut response = Response::new(wire::StatusResponse {

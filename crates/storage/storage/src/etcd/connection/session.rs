@@ -9,6 +9,7 @@ use http::Uri;
 use parking_lot::Mutex;
 use pintle_wire::etcdserverpb::StatusRequest;
 use pintle_wire::etcdserverpb::auth_client::AuthClient;
+use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -49,6 +50,7 @@ pub(in crate::etcd) struct Session {
     pub(in crate::etcd) lease: LeaseClient<Transport>,
     pub(in crate::etcd) watch: WatchClient<Transport>,
     pub(in crate::etcd) maintenance: MaintenanceClient<Transport>,
+    pub(super) cluster: ClusterClient<Transport>,
     pub(in crate::etcd) scan: ScanClient<Transport>,
     pub(in crate::etcd) auth: AuthClient<Transport>,
     pub(in crate::etcd) tenants: TenantsClient<Transport>,
@@ -80,6 +82,7 @@ impl Session {
             watch: WatchClient::with_origin(transport.clone(), origin.clone())
                 .max_decoding_message_size(size_max),
             maintenance: MaintenanceClient::with_origin(transport.clone(), origin.clone()),
+            cluster: ClusterClient::with_origin(transport.clone(), origin.clone()),
             scan: ScanClient::with_origin(transport.clone(), origin.clone())
                 .max_decoding_message_size(size_max),
             auth: AuthClient::with_origin(transport.clone(), origin.clone()),

@@ -8,15 +8,15 @@ use std::convert::Infallible;
 use std::pin::pin;
 use std::time::Duration;
 
-use pintle_retry::next_tick;
-use pintle_wire::etcdserverpb::StatusRequest;
-use tokio::time::{Instant, sleep, timeout};
+use pintle_retry::{multiple_after, next_tick};
+use pintle_wire::etcdserverpb::{MemberListRequest, StatusRequest};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::member::Member;
 use super::pool::Pool;
 use super::session::Session;
 
-/// Time after which a quiet member with open calls or watches is asked for its status.
+/// Time after which a quiet member with open calls or watches is asked for a sign of life.
 const QUIET_MAX: Duration = Duration::from_millis(250);
 /// Time in which a member that was asked must send any byte. It need not be the response, which may wait behind a large one.
 /// A member that responds to none of its calls for as long is busy.
@@ -53,7 +53,7 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
         let reads = session.transport.reads();
         // With one endpoint, work has nowhere to go, so an idle client need not wake up that often.
         if pool.members.len() > 1 {
-            sleep(QUIET_MAX.min(interval)).await;
+            sleep_until(multiple_after(pool.created, Instant::now(), QUIET_MAX.min(interval))).await;
         } else {
             next_tick(interval).await;
         }
@@ -66,33 +66,48 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
         }
 
         let reads = session.transport.reads();
-        let mut maintenance = session.maintenance.clone();
-        let mut status = pin!(timeout(interval.max(SILENCE_MAX), maintenance.status(StatusRequest {})));
-        let response = match timeout(SILENCE_MAX, &mut status).await {
-            Ok(response) => response,
-            Err(_) if session.transport.reads() == reads => {
-                publish(pool, session, Verdict::Silent);
-                status.await
-            }
-            Err(_) => status.await,
-        };
-
-        if let Ok(Ok(status)) = &response {
-            pool.note_leader(status.get_ref().leader);
-            lag.applied =
-                lag.applied.max(status.get_ref().header.as_ref().map_or(0, |header| header.revision));
-        }
+        let patience = interval.max(SILENCE_MAX);
         if is_lag_due {
-            lag.compare(pool);
-            if response.is_ok() {
+            let mut maintenance = session.maintenance.clone();
+            let response = ask(pool, session, patience, maintenance.status(StatusRequest {})).await;
+            if response.is_some() {
                 // A busy member gets no further calls by which it could show that it is back.
                 member.responded();
             }
+            if let Some(Ok(status)) = response.map(|result| result.map(tonic::Response::into_inner)) {
+                pool.note_leader(status.leader);
+                lag.applied = lag.applied.max(status.header.map_or(0, |header| header.revision));
+            }
+            lag.compare(pool);
+        } else {
+            // A status makes the member measure its files, but this list is in its memory. An error is a sign of life too.
+            let mut cluster = session.cluster.clone();
+            ask(pool, session, patience, cluster.member_list(MemberListRequest { linearizable: false }))
+                .await;
         }
 
         let is_silent = session.transport.reads() == reads;
         publish(pool, session, if is_silent { Verdict::Silent } else { unless_silent(member, &lag) });
     }
+}
+
+/// Waits for the response to a call for at most `patience`. The member is silent as soon as it has sent nothing for too long.
+async fn ask<T>(
+    pool: &Pool,
+    session: &Session,
+    patience: Duration,
+    call: impl Future<Output = T>,
+) -> Option<T> {
+    let reads = session.transport.reads();
+    let mut call = pin!(timeout(patience, call));
+    if let Ok(response) = timeout(SILENCE_MAX, &mut call).await {
+        return response.ok();
+    }
+
+    if session.transport.reads() == reads {
+        publish(pool, session, Verdict::Silent);
+    }
+    call.await.ok()
 }
 
 /// The verdict about a member that still sends.
