@@ -1,4 +1,5 @@
-//! Task that takes batches of events from a queue and stores them.
+//! Takes batches of events from a queue and stores them: for a webhook in a task, and for a log file on a thread of its own.
+//! A request wakes that thread, and the thread wakes the request, with no task between them.
 
 use super::log_file::LogFile;
 use super::lost_events::LostEvents;
@@ -9,9 +10,13 @@ use pintle_config::AuditThrottle;
 use pintle_transport::WebhookError;
 use std::io;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
-use tokio::task::{JoinError, JoinSet, spawn_blocking};
+use tokio::runtime::Builder;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
+use tokio_util::task::TaskTracker;
 
 /// Maximum number of batches that are sent to a webhook at the same time.
 const CONCURRENT_BATCHES_MAX: usize = 4;
@@ -40,8 +45,6 @@ enum StoreError {
     #[error(transparent)]
     Write(#[from] io::Error),
     #[error(transparent)]
-    Thread(#[from] JoinError),
-    #[error(transparent)]
     Webhook(#[from] WebhookError),
 }
 
@@ -56,13 +59,34 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    /// Stores all events, until the queue is closed and empty.
-    pub(super) async fn run(self) {
+    /// Begins to store all events. `tasks` are done when the queue is closed and empty.
+    ///
+    /// # Errors
+    /// If the system can't start a thread.
+    pub(super) fn start(self, tasks: &TaskTracker) -> io::Result<()> {
         let lost = Arc::clone(&self.lost);
-        tokio::select! {
-            () = self.store_all() => {}
-            () = lost.log_periodically() => {}
+        let (running, ended) = oneshot::channel::<()>();
+        let is_blocking = matches!(self.target, Target::Log(_));
+        let store_all = async move {
+            self.store_all().await;
+            drop(running);
+        };
+
+        if is_blocking {
+            let runtime = Builder::new_current_thread().enable_time().build()?;
+            thread::Builder::new().name("audit-log".to_owned()).spawn(move || runtime.block_on(store_all))?;
+        } else {
+            drop(tasks.spawn(store_all));
         }
+
+        // This is a task of its own, so that losses are also logged while a write to the log file hangs.
+        drop(tasks.spawn(async move {
+            tokio::select! {
+                _ = ended => {}
+                () = lost.log_periodically() => {}
+            }
+        }));
+        Ok(())
     }
 
     async fn store_all(mut self) {
@@ -90,7 +114,7 @@ impl Batches {
 impl Target {
     async fn write(self, events: Vec<Bytes>) -> Result<(), StoreError> {
         match self {
-            Target::Log(log) => spawn_blocking(move || log.write(&events)).await??,
+            Target::Log(log) => log.write(&events)?,
             Target::Webhook(webhook) => webhook.send(&events).await?,
         }
         Ok(())

@@ -74,6 +74,9 @@ pub enum BackendError {
     /// The kubeconfig of the webhook is invalid.
     #[error("initializing audit webhook: {0}")]
     Webhook(#[from] KubeconfigError),
+    /// The system can't start a thread.
+    #[error("starting the thread of the audit log: {0}")]
+    Thread(#[source] std::io::Error),
 }
 
 #[derive(Debug)]
@@ -204,7 +207,7 @@ impl Backends {
 }
 
 impl Backend {
-    fn log(config: &AuditLogConfig, sources: Sources, tasks: &TaskTracker) -> Result<Backend, LogFileError> {
+    fn log(config: &AuditLogConfig, sources: Sources, tasks: &TaskTracker) -> Result<Backend, BackendError> {
         let log = Arc::new(LogFile::open(config, sources, tasks)?);
         let delivery = &config.delivery;
         let limits = BatchLimits {
@@ -214,7 +217,7 @@ impl Backend {
             wait: if delivery.mode == AuditMode::Batch { LOG_WAIT } else { Duration::ZERO },
         };
 
-        Ok(Backend::start("log", delivery, limits, Target::Log(log), tasks))
+        Backend::start("log", delivery, limits, Target::Log(log), tasks)
     }
 
     fn webhook(
@@ -222,7 +225,7 @@ impl Backend {
         egress: &EgressSelector,
         sources: Sources,
         tasks: &TaskTracker,
-    ) -> Result<Backend, KubeconfigError> {
+    ) -> Result<Backend, BackendError> {
         let webhook = Webhook::new(config, egress, sources)?;
         let delivery = &config.delivery;
         let is_batch = delivery.mode == AuditMode::Batch;
@@ -232,7 +235,7 @@ impl Backend {
             wait: if is_batch { delivery.max_batch_wait } else { Duration::ZERO },
         };
 
-        Ok(Backend::start("webhook", delivery, limits, Target::Webhook(Arc::new(webhook)), tasks))
+        Backend::start("webhook", delivery, limits, Target::Webhook(Arc::new(webhook)), tasks)
     }
 
     fn start(
@@ -241,7 +244,7 @@ impl Backend {
         limits: BatchLimits,
         target: Target,
         tasks: &TaskTracker,
-    ) -> Backend {
+    ) -> Result<Backend, BackendError> {
         // As upstream, blocking modes have no buffer size: all watches of a cluster can end at the same time.
         let max_events = match delivery.mode {
             AuditMode::Batch => delivery.buffer_size,
@@ -257,7 +260,7 @@ impl Backend {
             target,
             lost: Arc::clone(&lost),
         };
-        drop(tasks.spawn(batches.run()));
+        batches.start(tasks).map_err(BackendError::Thread)?;
 
         let max_event_size = delivery.truncate.map(|limits| limits.max_event_size);
         let bytes_with_objects = match delivery.mode {
@@ -266,7 +269,7 @@ impl Backend {
             // Only the requests that had begun when the queue became full get here.
             AuditMode::Blocking | AuditMode::BlockingStrict => 2 * QUEUE_BYTES,
         };
-        Backend { mode: delivery.mode, max_event_size, bytes_with_objects, queue, lost }
+        Ok(Backend { mode: delivery.mode, max_event_size, bytes_with_objects, queue, lost })
     }
 
     fn store(&self, events: &[Bytes], room: Room) -> Receipt {
@@ -317,6 +320,13 @@ impl Backend {
     }
 }
 
+impl Drop for Backend {
+    /// Ends the thread of a log file, which no runtime owns.
+    fn drop(&mut self) {
+        self.queue.close();
+    }
+}
+
 /// The event without its objects, with an annotation that says so; `None` if it is still larger than `limit` bytes.
 ///
 /// Upstream: k8s.io/apiserver/plugin/pkg/audit/truncate
@@ -339,27 +349,21 @@ fn without_objects(event: &[u8], limit: usize) -> Option<Bytes> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn log_file_is_written_only_by_a_blocking_thread() {
+    #[tokio::test]
+    async fn log_file_is_written_while_no_task_runs() {
         let path = std::env::temp_dir().join(format!("pintle-audit-thread-{}.log", std::process::id()));
-        let mut config = crate::tests::log_config(path, AuditMode::BlockingStrict);
-        config.delivery.buffer_size = 1;
+        let config = crate::tests::log_config(path, AuditMode::BlockingStrict);
+        let backend = Backend::log(&config, Sources, &TaskTracker::new()).unwrap();
 
-        let mut threads = tokio::runtime::Builder::new_multi_thread();
-        let runtime = threads.worker_threads(2).max_blocking_threads(1).enable_all().build().unwrap();
+        let log = backend.store(&[Bytes::from("{}\n")], Room::Reserved);
+        // This blocks the only thread of the runtime.
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while std::fs::read(&config.path).unwrap() != b"{}\n" {
+            assert!(Instant::now() < deadline, "the event is not written");
+            std::thread::yield_now();
+        }
 
-        runtime.block_on(async {
-            let (release, released) = tokio::sync::oneshot::channel();
-            let _only_blocking_thread = tokio::task::spawn_blocking(|| released.blocking_recv());
-            let backend = Backend::log(&config, Sources, &TaskTracker::new()).unwrap();
-
-            let log = backend.store(&[Bytes::from("{}\n")], Room::Reserved);
-            assert_eq!(std::fs::read(&config.path).unwrap(), b"");
-
-            release.send(()).unwrap();
-            Receipts { log, webhook: Receipt::Done }.wait(None).await.unwrap();
-            assert_eq!(std::fs::read(&config.path).unwrap(), b"{}\n");
-        });
+        Receipts { log, webhook: Receipt::Done }.wait(None).await.unwrap();
         std::fs::remove_file(&config.path).unwrap();
     }
 

@@ -17,6 +17,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio_util::task::TaskTracker;
 
 const MEGABYTE: u64 = 1024 * 1024;
@@ -37,6 +38,8 @@ pub(super) struct RotatingFile {
     backups: Arc<Backups>,
     sources: Sources,
     tasks: TaskTracker,
+    /// The runtime of the server, whose threads clean up.
+    runtime: Handle,
 }
 
 impl RotatingFile {
@@ -61,6 +64,7 @@ impl RotatingFile {
             backups: Arc::new(Backups::of(config)),
             sources,
             tasks: tasks.clone(),
+            runtime: Handle::current(),
         };
 
         opened.clean_up();
@@ -173,11 +177,12 @@ impl RotatingFile {
         let backups = Arc::clone(&self.backups);
         let now = self.sources.since_epoch();
 
-        drop(self.tasks.spawn_blocking(move || {
+        let clean_up = move || {
             if let Err(error) = backups.clean_up(now) {
                 tracing::warn!(%error, "cleaning up rotated audit logs failed; trying again after the next rotation");
             }
-        }));
+        };
+        drop(self.tasks.spawn_blocking_on(clean_up, &self.runtime));
     }
 }
 
