@@ -85,15 +85,9 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
     compare_repeated_reads(resource, version, stored, what);
     compare_write(resource, version, stored, what, tally);
 
-    let verdict = &Verdict::default();
-    if let Some(whole) = (StoredObject { resource, version, bytes: stored, revision: 77, verdict }).message()
-    {
-        // A PartialObjectMetadata has the metadata in field 1, and nothing else.
-        let enveloped = whole.enveloped();
-        let mut partial = Vec::new();
-        wire::put_text(1, wire::find(Envelope::message(&enveloped).unwrap(), &[1]).unwrap(), &mut partial);
-        assert_eq!(Envelope::message(&whole.only_metadata().enveloped()).unwrap(), partial, "{what}");
-    }
+    let object =
+        StoredObject { resource, version, bytes: stored, revision: 77, verdict: &Verdict::default() };
+    compare_metadata(object, &expected, what);
 
     if let Some(served) = serve::protobuf(resource, version, stored, 77) {
         let served = Envelope::read(&served).unwrap().document(&version.schema).unwrap();
@@ -102,6 +96,36 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
             tally.problems.push(format!("{what}, protobuf: {found:?}"));
         }
     }
+}
+
+/// Compares the metadata that is copied from the stored bytes with that of the decoded object.
+fn compare_metadata(object: StoredObject<'_>, decoded: &Value, what: &str) {
+    let hidden = object.resource.strategy.conversion_annotations();
+    let expected = pintle_schema::partial::object(decoded, "v1", hidden);
+    // The name of a hidden annotation may also stand in the managed fields.
+    let text = String::from_utf8_lossy(object.bytes);
+    let has_hidden = hidden.iter().any(|name| text.contains(name));
+
+    let mut json = Vec::new();
+    if object.put_partial_json("v1", &mut json).is_some() {
+        assert_eq!(
+            String::from_utf8(json).unwrap(),
+            String::from_utf8(to_json(&expected)).unwrap(),
+            "{what}"
+        );
+    } else {
+        assert!(json.is_empty() && (has_hidden || object.to_json().is_none()), "{what}");
+    }
+
+    let Some(whole) = object.message() else { return };
+    // A PartialObjectMetadata has the metadata in field 1, and nothing else.
+    let enveloped = whole.enveloped();
+    let mut metadata = Vec::new();
+    wire::put_text(1, wire::find(Envelope::message(&enveloped).unwrap(), &[1]).unwrap(), &mut metadata);
+
+    let copied = object.partial_message().map(|partial| partial.enveloped());
+    let copied = copied.as_ref().map(|partial| Envelope::message(partial).unwrap());
+    assert_eq!(copied, if has_hidden { None } else { Some(metadata.as_slice()) }, "{what}");
 }
 
 /// Compares the response to a write of the object with the encoding of the served object.

@@ -2,7 +2,9 @@
 
 use super::{StoredObject, TypeMeta};
 use crate::field_mask::FieldMask;
-use crate::protobuf::stored::{EscapedRegions, Revised, check, print_object_members, put_header};
+use crate::protobuf::stored::{
+    EscapedRegions, Revised, check, print_metadata_member, print_object_members, put_header,
+};
 use crate::protobuf::wire::{FieldContent, Fields};
 use crate::protobuf::{self, END, MAGIC};
 use crate::resource::Version;
@@ -28,12 +30,6 @@ impl<'a> ServedMessage<'a> {
         let envelope = StoredEnvelope::read(bytes)?;
         let revised = Revised::new(&version.schema, envelope.message, revision)?;
         Some(ServedMessage { envelope, revised })
-    }
-
-    /// Leaves out all fields but the metadata. Without its envelope, that is the message of a PartialObjectMetadata.
-    #[must_use]
-    pub fn only_metadata(self) -> ServedMessage<'a> {
-        ServedMessage { envelope: self.envelope, revised: self.revised.only_metadata() }
     }
 
     /// Length of the message without an envelope.
@@ -110,6 +106,37 @@ impl<'a> StoredObject<'a> {
 
         let revised = Revised::new(&self.version.schema, envelope.message, self.revision)?;
         Some(ServedMessage { envelope, revised })
+    }
+
+    /// The message of the object's PartialObjectMetadata, without an envelope.
+    pub fn partial_message(&self) -> Option<ServedMessage<'a>> {
+        let ServedMessage { envelope, revised } = self.message().filter(|_| !self.may_hide_annotations())?;
+        Some(ServedMessage { envelope, revised: revised.only_metadata() })
+    }
+
+    /// Appends the object's PartialObjectMetadata as compact JSON, in `version` of meta.k8s.io. Appends nothing if the object
+    /// has to be decoded.
+    pub fn put_partial_json(&self, version: &str, out: &mut Vec<u8>) -> Option<()> {
+        let (envelope, verdict) = self.as_served().filter(|_| !self.may_hide_annotations())?;
+
+        let start = out.len();
+        out.extend_from_slice(b"{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/");
+        out.extend_from_slice(version.as_bytes());
+        out.push(b'"');
+
+        let schema = &self.version.schema;
+        let printed = print_metadata_member(schema, envelope.message, self.revision, verdict.escaped, out);
+        match printed {
+            Some(()) => out.push(b'}'),
+            None => out.truncate(start),
+        }
+        printed
+    }
+
+    /// Whether the stored bytes name an annotation that [partial metadata](crate::partial::object) lacks.
+    fn may_hide_annotations(&self) -> bool {
+        let hidden = self.resource.strategy.conversion_annotations();
+        hidden.iter().any(|name| memchr::memmem::find(self.bytes, name.as_bytes()).is_some())
     }
 
     /// Appends the JSON of a stored message. `None` comes with partial output.

@@ -14,6 +14,6 @@ pub(crate) use check::check;
 pub use check::is_complete;
 pub(crate) use plan::Plan;
 pub use print::print;
-pub(crate) use print::{EscapedRegions, print_object_members};
+pub(crate) use print::{EscapedRegions, print_metadata_member, print_object_members};
 pub(crate) use revise::{Revised, put_header};
 pub(crate) use scalars::Decimal;

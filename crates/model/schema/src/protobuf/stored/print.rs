@@ -33,15 +33,25 @@ pub(crate) fn print_object_members(
     let mut slots = [Span::default(); SLOTS];
     let (object, free) = printer.read(ty, Span::of(message), &mut slots)?;
 
-    let index = object.plan.metadata.filter(|index| object.filled & 1 << index != 0)?;
-    let metadata = &object.plan.members[index];
-    let Kind::Struct(metadata_type) = &metadata.kind else { return None };
-
+    let index = object.metadata_index()?;
     printer.members(&object, before(index), free, out)?;
-    put_name(metadata, out);
-    printer.metadata(metadata_type, object.slots[index], revision, free, out)?;
+    printer.metadata(&object, revision, free, out)?;
     printer.members(&object, after(index), free, out)?;
     Some(printer.verbatim.found())
+}
+
+/// [`print_object_members`] for the member `metadata` alone.
+pub(crate) fn print_metadata_member(
+    ty: &Struct,
+    message: &[u8],
+    revision: u64,
+    escaped: EscapedRegions,
+    out: &mut Vec<u8>,
+) -> Option<()> {
+    let mut printer = Printer { input: message, verbatim: Verbatim::new(message.len(), escaped) };
+    let mut slots = [Span::default(); SLOTS];
+    let (object, free) = printer.read(ty, Span::of(message), &mut slots)?;
+    printer.metadata(&object, revision, free, out)
 }
 
 struct Printer<'a> {
@@ -56,6 +66,13 @@ struct ReadStruct<'a> {
     /// For each member that is `filled`: the content of its field, or all fields of a list or map.
     slots: &'a [Span],
     filled: Members,
+}
+
+impl ReadStruct<'_> {
+    /// Index of the member `metadata`, if the message has it.
+    fn metadata_index(&self) -> Option<usize> {
+        self.plan.metadata.filter(|index| self.filled & 1 << index != 0)
+    }
 }
 
 /// Members of one struct.
@@ -75,15 +92,20 @@ impl Printer<'_> {
         Some(())
     }
 
+    /// Appends the member `metadata` of an object, after a comma.
     fn metadata(
         &mut self,
-        ty: &Struct,
-        message: Span,
+        object: &ReadStruct<'_>,
         revision: u64,
         slots: &mut [Span],
         out: &mut Vec<u8>,
     ) -> Option<()> {
-        let (read, free) = self.read(ty, message, slots)?;
+        let position = object.metadata_index()?;
+        let member = &object.plan.members[position];
+        let Kind::Struct(ty) = &member.kind else { return None };
+        put_name(member, out);
+
+        let (read, free) = self.read(ty, object.slots[position], slots)?;
         let index = read.plan.resource_version?;
         let start = out.len();
 

@@ -2,7 +2,7 @@
 //! partial metadata or table rows.
 //!
 //! Whole objects in compact JSON and in protobuf mostly come from their stored bytes, without decoding. So do lists
-//! of metadata in protobuf.
+//! of metadata.
 //! Everything else is decoded first, which needs a [`WorkPermit`]. All lists are encoded while they are sent.
 
 mod json;

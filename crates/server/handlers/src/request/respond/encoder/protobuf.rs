@@ -81,10 +81,10 @@ impl ResponseEncoder {
     /// The message of an object, if it can be copied from its stored bytes.
     fn message_as_stored<'a>(&'a self, object: &'a Object) -> Option<ServedMessage<'a>> {
         let Object::Stored(entry) = object else { return None };
-        let hides_annotations = || !self.endpoint.resource.strategy.conversion_annotations().is_empty();
+        let stored = self.stored(entry, entry.mod_revision())?;
         match self.negotiated.shape {
-            As::Object => self.stored_message(entry),
-            As::PartialList(_) if !hides_annotations() => Some(self.stored_message(entry)?.only_metadata()),
+            As::Object => stored.message(),
+            As::PartialList(_) => stored.partial_message(),
             _ => None,
         }
     }

@@ -8,7 +8,7 @@ use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::value::to_json;
 use pintle_meta::{KubernetesVersion, Status, Value};
 use pintle_schema::protobuf::MAGIC;
-use pintle_schema::serve::{ServedMessage, StoredObject, TypeMeta};
+use pintle_schema::serve::{StoredObject, TypeMeta};
 use pintle_storage::Revision;
 use pintle_watchcache::{EncodingKey, Entry, EventKind};
 
@@ -153,12 +153,7 @@ impl ResponseEncoder {
         "{\"kind\":\"\",\"apiVersion\":\"\",".len() + version.kind.kind.len() + self.group_version.len()
     }
 
-    /// The stored protobuf message of an object, if it is served as it is.
-    pub(super) fn stored_message<'a>(&'a self, entry: &'a Entry) -> Option<ServedMessage<'a>> {
-        self.stored(entry, entry.mod_revision())?.message()
-    }
-
-    fn stored<'a>(&'a self, entry: &'a Entry, revision: Revision) -> Option<StoredObject<'a>> {
+    pub(super) fn stored<'a>(&'a self, entry: &'a Entry, revision: Revision) -> Option<StoredObject<'a>> {
         Some(StoredObject {
             resource: &self.endpoint.resource,
             version: self.endpoint.version(),

@@ -3,12 +3,13 @@
 use super::objects::{Object, Objects};
 use super::streamed_list::{self, Items};
 use super::{ResponseEncoder, SharedForm};
-use crate::request::respond::Format;
+use crate::request::respond::{As, Format};
 use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::value::{to_pretty_json, write_json};
 use pintle_meta::{List, Map, Status, Str, Value};
 use pintle_schema::yaml;
 use pintle_transport::Response;
+use pintle_watchcache::Entry;
 
 /// Indentation of items in an indented JSON list.
 const INDENT: &[u8] = b"    ";
@@ -37,6 +38,17 @@ struct TextItems {
     frame: Frame,
 }
 
+impl TextItems {
+    /// Appends the item of a list of metadata in compact JSON. Appends nothing for other lists, or if the object has to be decoded.
+    fn copy_metadata(&self, entry: &Entry, out: &mut Vec<u8>) -> Option<()> {
+        let (Text::Compact, As::PartialList(version)) = (self.frame.text, &self.encoder.negotiated.shape)
+        else {
+            return None;
+        };
+        self.encoder.stored(entry, entry.mod_revision())?.put_partial_json(version, out)
+    }
+}
+
 impl Items for TextItems {
     async fn add_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Status> {
         let Some(object) = self.objects.next().await? else {
@@ -44,9 +56,15 @@ impl Items for TextItems {
             return Ok(false);
         };
 
+        self.frame.separate(out);
+        if let Object::Stored(entry) = &object
+            && self.copy_metadata(entry, out).is_some()
+        {
+            return Ok(true);
+        }
+
         match (object, self.encoder.shared_form()) {
             (Object::Stored(entry), Some(SharedForm::Json)) => {
-                self.frame.separate(out);
                 if self.encoder.copy_json_item(&entry, out).is_none() {
                     let permit = &mut WorkPermit::acquire().await;
                     let object =
@@ -101,8 +119,8 @@ impl Frame {
         (head, Frame { text, none: none_text, tail, is_empty: true })
     }
 
-    fn item(&mut self, item: Value, out: &mut Vec<u8>) {
-        self.separate(out);
+    /// Appends an item, after [`separate`](Self::separate).
+    fn item(&self, item: Value, out: &mut Vec<u8>) {
         match self.text {
             Text::Compact => write_json(&item, out),
             Text::Indented => {
@@ -259,6 +277,7 @@ mod tests {
                 for count in 0..=items.len() {
                     let (mut out, mut frame) = Frame::new(text, &empty);
                     for item in &items[..count] {
+                        frame.separate(&mut out);
                         frame.item(item.clone(), &mut out);
                     }
                     frame.end(&mut out);
