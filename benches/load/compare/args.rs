@@ -1,6 +1,6 @@
 //! Flags of `pintle-load compare`.
 
-use super::rows::Row;
+use super::rows::{FAILOVER, Kind, Row};
 use crate::args::{at_least_one, positive};
 use crate::cluster::ClusterArgs;
 use crate::control_plane::{Deployment, Program, Shape};
@@ -29,7 +29,7 @@ pub(crate) struct CompareArgs {
     #[arg(required = true, value_name = "SERVER", value_parser = Contender::parse)]
     pub(super) contenders: Vec<Contender>,
     /// Rows to measure; by default all but busy-events, two-resources, cluster and failover
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', value_parser = Row::parser())]
     rows: Vec<Row>,
     /// Number of members of a storage cluster, with mutual TLS; adds the Node authorizer. Without STORAGE, members run
     /// the program of the API server
@@ -59,7 +59,7 @@ pub(crate) struct CompareArgs {
     /// Number of watchers
     #[arg(long, default_value_t = 1000, value_parser = at_least_one())]
     pub(super) watchers: usize,
-    /// Number of Pods for gets and lists
+    /// Number of Pods, and of custom resources, for gets and lists
     #[arg(long, default_value_t = 5000, value_parser = at_least_one())]
     pub(super) pods: usize,
     /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes
@@ -102,6 +102,10 @@ impl CompareArgs {
         if self.rows.is_empty() { Row::defaults() } else { self.rows.clone() }
     }
 
+    fn has_cluster_row(&self) -> bool {
+        self.rows.iter().any(|row| matches!(row.kind, Kind::Cluster))
+    }
+
     /// Each server in each of the shapes.
     pub(super) fn shaped_contenders(&self) -> Vec<Contender> {
         let Some(members) = self.members else { return self.contenders.clone() };
@@ -135,10 +139,10 @@ impl CompareArgs {
     pub(super) fn check_rows(&self) -> Result<(), Failure> {
         let wrong = |text: &str| Err(Failure::Wrong(text.to_owned()));
 
-        if self.rows.contains(&Row::Cluster) && self.members.is_none() {
+        if self.has_cluster_row() && self.members.is_none() {
             return wrong("the row cluster needs the Node authorizer\nhelp: add --members 3");
         }
-        if self.rows.contains(&Row::Failover) && self.apiservers.contains(&1) {
+        if self.rows.contains(&FAILOVER) && self.apiservers.contains(&1) {
             return wrong("the row failover needs two API servers\nhelp: add --members 3 --apiservers 2");
         }
         Ok(())
@@ -157,8 +161,8 @@ impl CompareArgs {
             lines.push(format!("{rate}/s: requests are due at this rate; a slower server falls behind."));
         }
 
-        lines.push(format!("List: {pods} Pods to one client. Event: to one of {watchers} watchers."));
-        if self.rows.contains(&Row::Cluster) {
+        lines.push(format!("List: {pods} objects to one client. Event: to one of {watchers} watchers."));
+        if self.has_cluster_row() {
             lines.push(format!("Simulated cluster: {}.", self.cluster.describe()));
         }
         lines

@@ -1,10 +1,11 @@
 //! What a server spends on a batch of requests: CPU time, or instructions.
 
 use super::args::CompareArgs;
-use super::rows::Access;
+use super::operation::Access;
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
 use crate::measure::{cpu_since, cpu_times};
+use pintle_benches::usage::WakeUps;
 use std::collections::HashMap;
 use std::fs;
 use std::time::Duration;
@@ -65,6 +66,8 @@ pub(super) struct Cost {
     pub(super) busiest_apiserver: f64,
     /// 0 with embedded storage.
     pub(super) busiest_member: f64,
+    /// How often a thread of any process has woken up.
+    pub(super) wake_ups: f64,
 }
 
 impl Cost {
@@ -78,6 +81,7 @@ impl Cost {
             total: micros.iter().sum(),
             busiest_apiserver: busiest(apiservers),
             busiest_member: busiest(members),
+            wake_ups: 0.0,
         }
     }
 
@@ -87,6 +91,7 @@ impl Cost {
             total: self.total / count,
             busiest_apiserver: self.busiest_apiserver / count,
             busiest_member: self.busiest_member / count,
+            wake_ups: self.wake_ups / count,
         }
     }
 }
@@ -116,13 +121,17 @@ impl Counter {
         sleep(SETTLE).await;
         let pids = plane.pids();
         let before = cpu_times(&pids)?;
-        let spent = || cpu_since(&pids, &before).map(|cpu| Cost::new(&cpu, plane.apiserver_count()));
+        let wake_ups = WakeUps::start(&pids)?;
+        let spent = || {
+            let cpu = Cost::new(&cpu_since(&pids, &before)?, plane.apiserver_count());
+            Ok::<_, Failure>(Cost { wake_ups: wake_ups.count()? as f64, ..cpu })
+        };
         batch().await?;
 
         // All servers get the same number of writes, so that their memory can be compared.
         if access == Access::Write {
             sleep(SETTLE).await;
-            return Ok(spent()?);
+            return spent();
         }
 
         let mut batches = 1;
@@ -244,7 +253,7 @@ mod tests {
     fn busiest_processes_are_found_for_each_role() {
         let cpu = [20, 40, 10, 30, 0].map(Duration::from_micros);
 
-        let expected = Cost { total: 10.0, busiest_apiserver: 4.0, busiest_member: 3.0 };
+        let expected = Cost { total: 10.0, busiest_apiserver: 4.0, busiest_member: 3.0, wake_ups: 0.0 };
         assert_eq!(Cost::new(&cpu, 2).per(10.0), expected);
         assert_eq!(Cost::new(&cpu[..1], 1).busiest_member, 0.0);
     }

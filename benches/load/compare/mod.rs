@@ -10,11 +10,14 @@ mod counter;
 mod equal_load;
 mod fairness;
 mod large;
+mod operation;
+mod reads;
 mod results;
 mod rows;
 mod server;
 mod tenants;
 mod worker;
+mod writes;
 
 pub(crate) use args::CompareArgs;
 pub(crate) use equal_load::EqualLoadArgs;
@@ -28,7 +31,7 @@ use crate::report::{OutputArgs, write};
 use crate::servers::EndpointArgs;
 use baseline::Baseline;
 use results::{COUNT, Line, PER_SECOND, Results};
-use rows::{Load, Row};
+use rows::{FAILOVER, Kind, Load, Row};
 use server::{Sample, Server};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -94,7 +97,7 @@ async fn compare(args: &CompareArgs) -> Result<Results, Failure> {
         }
     }
     let loaded = resident(&servers, args, "resident-loaded", "memory, after this load").await?;
-    if rows.contains(&Row::Failover) {
+    if rows.contains(&FAILOVER) {
         lines.extend(measure_failover(&mut servers, args).await?);
     }
 
@@ -131,9 +134,9 @@ async fn measure_row(
     servers: &mut [Server],
     args: &CompareArgs,
 ) -> Result<Line, Failure> {
-    let progress = bar((args.rounds * servers.len()) as u64, row.title());
+    let progress = bar((args.rounds * servers.len()) as u64, row.title);
 
-    let counts_held = matches!(row, Row::RenewLease | Row::Cluster) && !args.instructions;
+    let counts_held = (row == writes::RENEW_LEASE || matches!(row.kind, Kind::Cluster)) && !args.instructions;
     let mut samples = vec![Vec::new(); servers.len()];
     for _ in 0..args.rounds {
         for (index, server) in servers.iter_mut().enumerate() {
@@ -155,13 +158,14 @@ async fn measure_row(
 
     let medians: Vec<Sample> = samples.into_iter().map(median).collect();
     let unit = if args.instructions { "instructions" } else { "µs" };
-    let mut line = Line::new(row.name(), row.title(), unit, column(&medians, |sample| sample.cost.total));
+    let mut line =
+        Line::new(row.name.to_owned(), row.title, unit, column(&medians, |sample| sample.cost.total));
     match load {
         Load::Requests(_, Some(rate)) => {
             line.name.push_str("-at-rate");
             line.title.push_str(&format!(", {rate}/s"));
         }
-        Load::Requests(_, None) if !row.is_list() => line.title.push_str(", saturated"),
+        Load::Requests(operation, None) if operation.is_small() => line.title.push_str(", saturated"),
         _ => {}
     }
 
@@ -188,6 +192,17 @@ fn add_details(line: &mut Line, load: &Load, samples: &[Sample], server: &Server
         ]);
     }
 
+    match load {
+        Load::Requests(_, Some(_)) => {
+            line.details
+                .push(detail("wake-ups", "wake-ups of threads", "each", |sample| sample.cost.wake_ups));
+        }
+        Load::Requests(_, None) => {
+            line.details.push(detail("first", "latency, first time", "µs", |sample| sample.first * 1000.0));
+        }
+        Load::Events(_) | Load::Cluster => {}
+    }
+
     if let Load::Events(_) = load {
         line.delays = column(samples, |sample| sample.p99);
         line.write_rates = column(samples, |sample| sample.rate);
@@ -201,7 +216,7 @@ fn add_details(line: &mut Line, load: &Load, samples: &[Sample], server: &Server
 }
 
 async fn measure_failover(servers: &mut [Server], args: &CompareArgs) -> Result<[Line; 2], Failure> {
-    let row = Row::Failover;
+    let row = FAILOVER;
     let mut seconds = Vec::new();
     let mut memory = Vec::new();
 
@@ -213,7 +228,7 @@ async fn measure_failover(servers: &mut [Server], args: &CompareArgs) -> Result<
     }
 
     Ok([
-        Line::new(row.name(), row.title(), "s", seconds),
+        Line::new(row.name.to_owned(), row.title, "s", seconds),
         Line::new("resident-watches".to_owned(), "peak memory of an API server", "MB", memory),
     ])
 }
@@ -222,15 +237,16 @@ async fn measure_failover(servers: &mut [Server], args: &CompareArgs) -> Result<
 fn explain<T>(result: Result<T, Failure>, row: Row, server: &mut Server) -> Result<T, Failure> {
     // The end of a server explains other errors.
     server.plane.check_running()?;
-    result.map_err(|error| Failure::Wrong(format!("{} on {}: {error}", row.name(), server.label)))
+    result.map_err(|error| Failure::Wrong(format!("{} on {}: {error}", row.name, server.label)))
 }
 
 fn column(samples: &[Sample], value: fn(&Sample) -> f64) -> Vec<f64> {
     samples.iter().map(value).collect()
 }
 
-/// The lower one of two in the middle, as disturbances only add to a cost.
+/// The lower one of two in the middle, as disturbances only add to a cost. Its first request is that of the first round.
 fn median(mut samples: Vec<Sample>) -> Sample {
+    let first = samples[0].first;
     samples.sort_by(|a, b| a.cost.total.total_cmp(&b.cost.total));
-    samples[(samples.len() - 1) / 2]
+    Sample { first, ..samples[(samples.len() - 1) / 2] }
 }

@@ -2,8 +2,10 @@
 
 use super::args::{CompareArgs, Contender};
 use super::counter::{CALLGRIND_WRAPPER, Cost, Counter};
-use super::rows::{self, Access, Operation};
-use super::worker::{Worker, pod_name};
+use super::operation::{Access, Operation, Size};
+use super::reads::LARGE_OBJECT;
+use super::rows;
+use super::worker::{Worker, object_name};
 use crate::client::{Client, Pool};
 use crate::cluster;
 use crate::control_plane::{ControlPlane, Shape};
@@ -23,7 +25,7 @@ use tokio::time::Instant;
 
 /// For each API server.
 const CONNECTIONS: usize = 4;
-/// Namespace of the Pods that are read.
+/// Namespace of the objects that are read.
 const FILLED: &str = "filled";
 
 pub(super) struct Server {
@@ -50,6 +52,8 @@ pub(super) struct Sample {
     pub(super) rate: f64,
     /// Number of node heartbeats that have waited for others.
     pub(super) held: f64,
+    /// Latency of the first request, which is sent alone, in milliseconds.
+    pub(super) first: f64,
 }
 
 /// Result of the kill of an API server.
@@ -69,6 +73,7 @@ impl Sample {
             p99: measured.latency(0.99),
             rate: measured.count() as f64 / measured.seconds,
             held: 0.0,
+            first: 0.0,
         }
     }
 }
@@ -147,6 +152,7 @@ impl Server {
         let each = operation.requests(rate, args.scale).div_ceil(workers.len());
 
         try_join_all(workers.iter_mut().map(Worker::prepare)).await?;
+        let first = send(&mut workers[..1], 1, None).await?.latency(0.5);
         send(&mut workers, each.div_ceil(10), None).await?;
 
         let mut last = None;
@@ -155,11 +161,11 @@ impl Server {
             Ok::<_, Failure>(())
         };
         // At a fixed rate, reads take long enough without being repeated.
-        let access = if rate.is_some() { Access::Write } else { operation.access() };
+        let access = if rate.is_some() { Access::Write } else { operation.access };
         let spent = self.counter.measure(&self.plane, access, batch).await?;
 
         let measured = last.expect("each measurement runs a batch");
-        Ok(Sample::new(spent.per(measured.count() as f64), &measured))
+        Ok(Sample { first, ..Sample::new(spent.per(measured.count() as f64), &measured) })
     }
 
     /// The cost is all CPU time, divided by the requests for single objects.
@@ -194,20 +200,21 @@ impl Server {
     }
 
     async fn workers(&mut self, operation: Operation, args: &CompareArgs) -> Result<Vec<Worker>, Failure> {
-        let namespace = match operation.access() {
+        let namespace = match operation.access {
             Access::Read => self.filled_namespace(args).await?,
             Access::Write => self.new_namespace().await?,
         };
         // With the same clients for more servers, each would share its syncs and wake-ups among fewer requests.
         let factor = self.shape.map_or(1, |shape| shape.apiservers * shape.storage_clusters);
-        let clients = if matches!(operation, Operation::List(..)) { 1 } else { args.clients * factor };
+        let clients = if operation.size == Size::Large { 1 } else { args.clients * factor };
 
         let worker = |number: usize| Worker {
             client: self.pool.client(number),
+            endpoint: self.endpoints[number % self.endpoints.len()].clone(),
             operation,
             namespace: namespace.clone(),
-            name: pod_name(number),
-            pod_numbers: number * args.pods / clients..((number + 1) * args.pods).div_ceil(clients),
+            name: object_name(number),
+            numbers: number * args.pods / clients..((number + 1) * args.pods).div_ceil(clients),
             turn: 0,
             object: Value::Null,
         };
@@ -226,10 +233,18 @@ impl Server {
         if !self.is_filled {
             create_namespace(&mut self.pool.client(0), FILLED).await?;
 
+            let config_maps = format!("/api/v1/namespaces/{FILLED}/configmaps");
+            let large = Json.create(config_maps, &manifests::large_config_map(LARGE_OBJECT))?;
+            self.pool.client(0).ensure(&large).await?;
+
             let create = async |number| {
-                let pod = manifests::pod(&pod_name(number));
-                let call = Json.create(format!("/api/v1/namespaces/{FILLED}/pods"), &pod)?;
-                self.pool.client(number).ensure(&call).await
+                let name = object_name(number);
+                let pods = format!("/api/v1/namespaces/{FILLED}/pods");
+                let widgets = format!("/apis/load.example.com/v1/namespaces/{FILLED}/widgets");
+
+                let mut client = self.pool.client(number);
+                client.ensure(&Json.create(pods, &manifests::pod(&name))?).await?;
+                client.ensure(&Json.create(widgets, &manifests::widget(&name, 3))?).await
             };
             crate::progress::for_each(args.pods, args.clients, "Pods", create).await?;
             self.is_filled = true;

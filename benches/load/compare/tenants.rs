@@ -233,13 +233,11 @@ async fn after_a_day(pool: &Pool, pid: u32, phase: Duration) -> Result<[Figure; 
     try_join_all((0..RENEWING_CLIENTS).map(|client| renew(client, later.clone()))).await?;
     sleep(RELEASE_TIME).await;
 
-    let sleeps_before = usage::sleeps(pid)?;
+    let wake_ups = usage::WakeUps::start(&[pid])?;
     let cpu_before = usage::cpu(pid)?;
     sleep(phase).await;
 
-    let sleeps = usage::sleeps(pid)?;
-    let wakeups: u64 =
-        sleeps.iter().map(|(thread, count)| count - sleeps_before.get(thread).unwrap_or(&0)).sum();
+    let wakeups = wake_ups.count()?;
     Ok([
         ("after a day: anonymous memory of an API server", "MB", usage::memory(pid)?.anonymous as f64 / 1e6),
         (

@@ -1,46 +1,41 @@
 //! One client of a row, which sends one request after the other.
 
-use super::rows::Operation;
+use super::operation::{Exchange, Operation};
 use crate::client::Client;
-use crate::encoding::Encoding::{Json, Protobuf};
-use crate::encoding::apply;
 use crate::failure::Failure;
-use crate::manifests::status::{self, Container};
+use crate::listing::Listing;
 use crate::measure::Meter;
 use crate::pace::Pace;
-use crate::{manifests, objects};
-use pintle_meta::{Object, Value};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use pintle_meta::Value;
 use pintle_soak::Call;
+use pintle_transport::ApiEndpoint;
 use std::ops::Range;
 use tokio::time::Instant;
 
 pub(super) struct Worker {
     pub(super) client: Client,
+    /// The server of its new connections.
+    pub(super) endpoint: ApiEndpoint,
     pub(super) operation: Operation,
     pub(super) namespace: String,
     /// Name of the object that this client changes, or prefix of those that it creates.
     pub(super) name: String,
-    /// Numbers of the Pods that this client gets in turn; not empty.
-    pub(super) pod_numbers: Range<usize>,
+    /// Numbers of the objects that this client gets in turn; not empty.
+    pub(super) numbers: Range<usize>,
     /// Number of requests so far.
     pub(super) turn: usize,
-    /// The Pod or Lease that this client changes, as the server has returned it.
+    /// The object that this client changes, as the server has returned it.
     pub(super) object: Value,
 }
 
 impl Worker {
-    /// Creates the object that the requests change. An apply creates its own.
+    /// Creates the object that the requests change.
     pub(super) async fn prepare(&mut self) -> Result<(), Failure> {
-        let create = match self.operation {
-            Operation::PatchStatus => Json.create(self.pods(), &manifests::pod(&self.name))?,
-            Operation::RenewLease => {
-                let lease = objects::lease(&self.namespace, &self.name, 0, "");
-                Protobuf.create(self.leases(), &lease)?
-            }
-            _ => return Ok(()),
-        };
-
-        self.object = self.client.fetch(&create).await?;
+        if let Some(prepare) = self.operation.prepare {
+            let create = prepare(self)?;
+            self.object = self.client.fetch(&create).await?;
+        }
         Ok(())
     }
 
@@ -54,69 +49,72 @@ impl Worker {
         let mut pace = Pace::default();
         for number in 0..requests {
             self.turn += 1;
-            let call = self.next_call()?;
+            let call = (self.operation.call)(self)?;
 
             let start = match due(number) {
                 Some(due) => pace.wait(due).await,
                 None => Instant::now(),
             };
-            match self.operation {
-                Operation::RenewLease => self.object = self.client.fetch(&call).await?,
-                Operation::List(_, listing) | Operation::ListByLabel(listing) => {
-                    listing.read(&mut self.client, call).await?
-                }
-                _ => self.client.discard(&call).await?,
-            }
+            self.exchange(call).await?;
             meter.took(start.elapsed(), 0);
         }
         Ok(())
     }
 
-    fn next_call(&self) -> Result<Call, Failure> {
-        let Worker { name, turn, .. } = self;
-        let new_name = format!("{name}-{turn}");
-        let widgets = || self.collection("/apis/load.example.com/v1", "widgets");
-
-        match self.operation {
-            Operation::CreateConfigMapOrSecret if rand::random::<bool>() => {
-                Json.create(self.collection("/api/v1", "secrets"), &manifests::secret(&new_name))
+    async fn exchange(&mut self, call: Call) -> Result<(), Failure> {
+        match self.operation.exchange {
+            Exchange::Discard => self.client.discard(&call).await,
+            Exchange::Keep => self.client.fetch(&call).await.map(|object| self.object = object),
+            Exchange::Stream => Listing::Streaming.read(&mut self.client, call).await,
+            Exchange::Rejected(status) => must_fail(&mut self.client, &call, status).await,
+            Exchange::Denied => {
+                let user = (HeaderName::from_static("impersonate-user"), HeaderValue::from_static("nobody"));
+                let mut client = self.client.share().with_headers(HeaderMap::from_iter([user]));
+                must_fail(&mut client, &call, StatusCode::FORBIDDEN).await
             }
-            Operation::CreateConfigMap | Operation::CreateConfigMapOrSecret => {
-                Json.create(self.collection("/api/v1", "configmaps"), &manifests::config_map(&new_name))
+            Exchange::Connect => Client::connect(&self.endpoint).await?.discard(&call).await,
+            Exchange::CreateAndDelete => {
+                self.client.discard(&call).await?;
+                let delete = Call::delete(format!("{}/{}", call.path, self.new_name()));
+                self.client.discard(&delete).await
             }
-            Operation::CreatePod(encoding) => encoding.create(self.pods(), &manifests::pod(&new_name)),
-            Operation::PatchStatus => {
-                let container = if turn % 2 == 0 { Container::Waiting } else { Container::Ready };
-                let patch = status::pod(self.object.uid(), container, *turn, None);
-                Ok(Protobuf.patch(format!("{}/{name}/status", self.pods()), patch))
-            }
-            Operation::RenewLease => {
-                let lease = manifests::renewed(self.object.clone(), *turn);
-                Protobuf.update(format!("{}/{name}", self.leases()), &lease)
-            }
-            Operation::ApplyDeployment => {
-                let deployments = self.collection("/apis/apps/v1", "deployments");
-                Ok(apply(&format!("{deployments}/{name}"), &manifests::deployment(name, *turn)))
-            }
-            Operation::CreateCustom => Json.create(widgets(), &manifests::widget(&new_name, 3)),
-            Operation::ApplyCustom => {
-                Ok(apply(&format!("{}/{name}", widgets()), &manifests::widget(name, *turn)))
-            }
-            Operation::GetPod => {
-                let name = pod_name(self.pod_numbers.start + turn % self.pod_numbers.len());
-                Ok(Json.get(format!("{}/{name}", self.pods())))
-            }
-            Operation::List(encoding, _) => Ok(encoding.get(self.pods())),
-            Operation::ListByLabel(_) => Ok(Json.get(format!("{}?labelSelector=app%3Dnone", self.pods()))),
         }
     }
 
-    fn pods(&self) -> String {
-        self.collection("/api/v1", "pods")
+    /// Name of the object that this turn creates.
+    pub(super) fn new_name(&self) -> String {
+        format!("{}-{}", self.name, self.turn)
     }
 
-    fn leases(&self) -> String {
+    /// Name of the object that this turn gets.
+    pub(super) fn next_name(&self) -> String {
+        object_name(self.numbers.start + self.turn % self.numbers.len())
+    }
+
+    /// Path of the object of this client in a collection.
+    pub(super) fn own(&self, collection: &str) -> String {
+        format!("{collection}/{}", self.name)
+    }
+
+    pub(super) fn pods(&self) -> String {
+        self.core("pods")
+    }
+
+    pub(super) fn leases(&self) -> String {
         self.collection("/apis/coordination.k8s.io/v1", "leases")
+    }
+
+    pub(super) fn deployments(&self) -> String {
+        self.collection("/apis/apps/v1", "deployments")
+    }
+
+    pub(super) fn widgets(&self) -> String {
+        self.collection("/apis/load.example.com/v1", "widgets")
+    }
+
+    /// Path of a collection of the core group.
+    pub(super) fn core(&self, resource: &str) -> String {
+        self.collection("/api/v1", resource)
     }
 
     fn collection(&self, prefix: &str, resource: &str) -> String {
@@ -124,6 +122,14 @@ impl Worker {
     }
 }
 
-pub(super) fn pod_name(number: usize) -> String {
+pub(super) fn object_name(number: usize) -> String {
     format!("web-{number}")
+}
+
+async fn must_fail(client: &mut Client, call: &Call, expected: StatusCode) -> Result<(), Failure> {
+    let status = client.request(call).await?.status;
+    if status == expected {
+        return Ok(());
+    }
+    Err(Failure::Server(format!("{}: expected {expected}, but got {status}", call.path)))
 }

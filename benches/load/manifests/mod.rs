@@ -84,8 +84,17 @@ pub(crate) fn node(name: &str) -> Value {
 
 /// A ConfigMap with 1 KB of random text.
 pub(crate) fn config_map(name: &str) -> Value {
+    random_config_map(name, 1000)
+}
+
+/// A ConfigMap with 900 KB of random text, like the release of a large Helm chart.
+pub(crate) fn large_config_map(name: &str) -> Value {
+    random_config_map(name, 900_000)
+}
+
+fn random_config_map(name: &str, bytes: usize) -> Value {
     let mut config_map = named("ConfigMap", name);
-    set(&mut config_map, &["data", "settings"], Alphanumeric.sample_string(&mut rand::rng(), 1000));
+    set(&mut config_map, &["data", "settings"], Alphanumeric.sample_string(&mut rand::rng(), bytes));
     config_map
 }
 
