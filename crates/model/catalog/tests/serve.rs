@@ -88,6 +88,7 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
     let object =
         StoredObject { resource, version, bytes: stored, revision: 77, verdict: &Verdict::default() };
     compare_metadata(object, &expected, what);
+    compare_row(object, &expected, what);
 
     if let Some(served) = serve::protobuf(resource, version, stored, 77) {
         let served = Envelope::read(&served).unwrap().document(&version.schema).unwrap();
@@ -126,6 +127,43 @@ fn compare_metadata(object: StoredObject<'_>, decoded: &Value, what: &str) {
     let copied = object.partial_message().map(|partial| partial.enveloped());
     let copied = copied.as_ref().map(|partial| Envelope::message(partial).unwrap());
     assert_eq!(copied, if has_hidden { None } else { Some(metadata.as_slice()) }, "{what}");
+}
+
+/// Compares the row that is made from a part of the object with that of the whole object. Returns whether there is one.
+fn compare_row(object: StoredObject<'_>, decoded: &Value, what: &str) -> bool {
+    const NOW: i64 = 1_800_000_000;
+    let mut json = Vec::new();
+    if object.put_row_json("v1", NOW, &mut json).is_none() {
+        assert!(json.is_empty(), "{what}");
+        return false;
+    }
+
+    let include = pintle_schema::table::IncludeObject::Metadata;
+    let expected = pintle_schema::table::row(object.resource, object.version, decoded, include, "v1", NOW);
+    assert_eq!(String::from_utf8(json).unwrap(), String::from_utf8(to_json(&expected)).unwrap(), "{what}");
+    true
+}
+
+#[test]
+fn row_of_a_pod_needs_only_its_inputs() {
+    let pods = resources::by_plural("pods");
+    let version = &pods.versions[0];
+    let json = br#"{"kind":"Pod","apiVersion":"v1",
+        "metadata":{"name":"p","creationTimestamp":"2024-02-29T01:02:03Z","deletionTimestamp":"2024-03-01T01:02:03Z"},
+        "spec":{"nodeName":"n","readinessGates":[{"conditionType":"a"},{"conditionType":"b"}],
+            "initContainers":[{"name":"first"},{"name":"sidecar","restartPolicy":"Always"}],
+            "containers":[{"name":"c"},{"name":"d"}]},
+        "status":{"phase":"Running","podIP":"10.0.0.1","podIPs":[{"ip":"10.0.0.1"}],"conditions":[{"type":"a","status":"True"}],
+            "initContainerStatuses":[{"name":"first","state":{"terminated":{}}},{"name":"sidecar","started":true,"ready":true}],
+            "containerStatuses":[{"name":"c","restartCount":2,"ready":true,"state":{"running":{}}}]}}"#;
+    let storage = pods.storage.as_ref().unwrap();
+    let mut pod = form::from_stored(&pods, storage, version, json, 77).unwrap();
+    let decoded = pod.clone();
+    form::set_revision(&version.schema, &mut pod, 0);
+
+    let bytes = &protobuf::encode_with_envelope(&version.schema, &pod).unwrap();
+    let object = StoredObject { resource: &pods, version, bytes, revision: 77, verdict: &Verdict::default() };
+    assert!(compare_row(object, &decoded, "a Pod with a sidecar"));
 }
 
 /// Compares the response to a write of the object with the encoding of the served object.

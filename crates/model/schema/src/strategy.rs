@@ -185,6 +185,11 @@ pub trait Strategy: Debug + Send + Sync {
         Vec::new()
     }
 
+    /// All fields that the cells and conditions of a row read. If a kind names them, its lists decode only these for a table.
+    fn row_inputs(&self) -> Option<FieldMask> {
+        None
+    }
+
     /// Sort key of the object's row in the table of a list, ascending. Rows with equal keys keep the order of the list.
     fn row_order(&self, _object: &Value) -> i64 {
         0

@@ -5,7 +5,7 @@
 
 use super::record::AuditRecord;
 use bytes::{Bytes, BytesMut};
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http_body::{Body as _, Frame, SizeHint};
 use pintle_catalog::document_type;
 use pintle_context::remove_managed_fields;
@@ -142,7 +142,8 @@ impl Encoding {
             _ => return None,
         };
 
-        if response.extensions().get::<ProxiedResponse>().is_some() {
+        let is_compressed = response.headers().contains_key(CONTENT_ENCODING);
+        if is_compressed || response.extensions().get::<ProxiedResponse>().is_some() {
             return None;
         }
         Some(encoding)

@@ -8,8 +8,10 @@ use crate::protobuf::stored::{
 use crate::protobuf::wire::{FieldContent, Fields};
 use crate::protobuf::{self, END, MAGIC};
 use crate::resource::Version;
+use crate::table::{self, IncludeObject};
 use bytes::Bytes;
 use pintle_meta::GroupVersionKind;
+use pintle_meta::value::write_json;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Field of the message in an envelope.
@@ -126,6 +128,29 @@ impl<'a> StoredObject<'a> {
 
         let schema = &self.version.schema;
         let printed = print_metadata_member(schema, envelope.message, self.revision, verdict.escaped, out);
+        match printed {
+            Some(()) => out.push(b'}'),
+            None => out.truncate(start),
+        }
+        printed
+    }
+
+    /// Appends the object's row in a table as compact JSON, with its metadata, in `version` of meta.k8s.io. It decodes only
+    /// the [inputs of the row](crate::strategy::Strategy::row_inputs). Appends nothing if the whole object has to be decoded.
+    pub fn put_row_json(&self, version: &str, now_unix_seconds: i64, out: &mut Vec<u8>) -> Option<()> {
+        let inputs = self.resource.strategy.row_inputs()?;
+        let (envelope, _) = self.as_served()?;
+        let part = protobuf::decode_part(&self.version.schema, envelope.message, &inputs).ok()?;
+        let row =
+            table::row(self.resource, self.version, &part, IncludeObject::None, version, now_unix_seconds);
+
+        // The metadata takes the place of the last value of the row.
+        let start = out.len();
+        write_json(&row, out);
+        assert!(out.ends_with(b"\"object\":null}"), "a row ends with its object");
+        out.truncate(out.len() - "null}".len());
+
+        let printed = self.put_partial_json(version, out);
         match printed {
             Some(()) => out.push(b'}'),
             None => out.truncate(start),

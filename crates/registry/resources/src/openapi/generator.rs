@@ -4,11 +4,13 @@
 //! A version of a CRD has two parts. Its *outline* has its paths and the small definitions, and needs no schema. The
 //! definition of its objects is the large one, and is generated only when a response has reached it.
 
-use super::documents::{BuiltInApi, Documents};
+use super::documents::{BuiltInApi, Content, Document, Documents};
 use super::merge::{merge_v2, rename_references};
 use super::part::{DEFINITIONS, Encoding, Format, KINDS, Member, Part};
 use crate::work_size;
 use bytes::Bytes;
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use pintle_cache::{Cache, CacheValue, Caches};
 use pintle_catalog::custom::{WithCustom, definition_names, published_definition};
 use pintle_catalog::{OpenApiTypes, openapi_types};
@@ -20,11 +22,14 @@ use pintle_schema::openapi::{Api, OBJECT_META, v2_document, v2_group_version, v3
 use pintle_schema::resource::Version;
 use pintle_schema::types::OpenSchema;
 use std::collections::{HashMap, HashSet};
+use std::io::Write;
 use std::slice;
 use std::sync::{Arc, LazyLock};
 
 /// Memory for the generation of the built-in resources, in bytes.
 const BUILT_IN_WORK: usize = 16 << 20;
+/// The level of other responses. The first caller waits for the compression.
+const GZIP_LEVEL: Compression = Compression::new(2);
 
 /// Custom resources refer only to metadata, Scale and options, which all Kubernetes versions have alike.
 static TYPES_FOR_CUSTOM: LazyLock<OpenApiTypes> = LazyLock::new(|| openapi_types(KubernetesVersion::DEFAULT));
@@ -46,6 +51,8 @@ type Key = (Input, Format);
 enum Input {
     /// The hash of a document, or of the built-in resources.
     Hash(Str),
+    /// The hash of a document that is compressed.
+    Gzip(Str),
     /// The ID of the schema of a version of a CRD.
     Schema(u64),
 }
@@ -72,7 +79,7 @@ impl OpenApiGenerator {
         let current: HashSet<u64> = schemas.map(OpenSchema::id).collect();
 
         let is_current = |(input, _): &Key| match input {
-            Input::Hash(_) => true,
+            Input::Hash(_) | Input::Gzip(_) => true,
             Input::Schema(id) => current.contains(id),
         };
         self.parts.retain(is_current);
@@ -94,6 +101,26 @@ impl OpenApiGenerator {
             (bytes.clone(), bytes.len())
         };
         cached(&self.encoded, (Input::Hash(hash.clone()), format), BUILT_IN_WORK, generate).await
+    }
+
+    /// A built-in document of version 3 in gzip, which kubectl reads for each apply. `None` for other documents, which are
+    /// never in memory as a whole.
+    pub async fn compressed(&self, document: &Document<'_>, encoding: Encoding) -> Option<Bytes> {
+        let Content::BuiltIn(name) = &document.content else { return None };
+        let format = Format { form: Form::V3, encoding };
+        let key = (Input::Gzip(document.hash.clone()), format);
+        if let Some(compressed) = self.encoded.get(&key) {
+            return Some(compressed);
+        }
+
+        let plain = self.built_in_v3(&document.of.built_in, name, &document.hash, format).await;
+        let compress = || {
+            let mut encoder = GzEncoder::new(Vec::new(), GZIP_LEVEL);
+            let bytes = encoder.write_all(&plain).and_then(|()| encoder.finish());
+            let bytes = Bytes::from(bytes.expect("writing to a Vec can't fail").into_boxed_slice());
+            (bytes.clone(), bytes.len())
+        };
+        Some(cached(&self.encoded, key, plain.len(), compress).await)
     }
 
     /// The built-in resources in version 2.

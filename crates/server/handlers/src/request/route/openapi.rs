@@ -11,6 +11,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
 use httpdate::fmt_http_date;
 use pintle_auth::Authorized;
+use pintle_config::Gate;
 use pintle_meta::Status;
 use pintle_resources::{Document, DocumentReader, Encoding, Index};
 use pintle_schema::openapi::v3_address;
@@ -113,6 +114,13 @@ async fn document(
 ) -> Result<Response, Status> {
     let mut response = if is_not_modified(&head.headers, &found.hash, changed) {
         response::empty(304)
+    } else if respond::accepts_gzip(&head.headers)
+        && server.config.feature_gates.is_enabled(Gate::APIResponseCompression)
+        && let Some(compressed) = server.apis.openapi.compressed(found, form.encoding).await
+    {
+        let mut response = response::bytes(200, form.content_type, compressed);
+        respond::set_gzip_headers(response.headers_mut());
+        response
     } else {
         reserve_for_stream(head, found.work_size()).await?;
         let reader = server.apis.openapi.read(found, form.encoding).await;
@@ -122,7 +130,7 @@ async fn document(
     };
 
     let headers = response.headers_mut();
-    set(headers, header::VARY, "Accept");
+    headers.append(header::VARY, HeaderValue::from_static("Accept"));
     set(headers, header::ETAG, &format!("\"{}\"", found.hash));
     set(headers, header::LAST_MODIFIED, &fmt_http_date(changed));
     Ok(response)

@@ -117,6 +117,10 @@ impl Strategy for Pod {
         row::cells(object, now_unix_seconds)
     }
 
+    fn row_inputs(&self) -> Option<FieldMask> {
+        Some(row::INPUTS)
+    }
+
     fn row_conditions(&self, object: &Value) -> Vec<Value> {
         row::conditions(object)
     }

@@ -4,6 +4,22 @@ use super::first_ip;
 use crate::cells::{condition, count_at, is_set, non_empty_or};
 use pintle_meta::time::{Duration, Time, human_duration};
 use pintle_meta::{Object, Value};
+use pintle_schema::FieldMask::{self, At, Whole};
+
+/// The fields that this file and the columns Name and Age read.
+pub(super) const INPUTS: FieldMask = At(&[
+    ("metadata", At(&[("name", Whole), ("creationTimestamp", Whole), ("deletionTimestamp", Whole)])),
+    (
+        "spec",
+        At(&[
+            ("containers", FieldMask::PRESENCE),
+            ("initContainers", At(&[("name", Whole), ("restartPolicy", Whole)])),
+            ("nodeName", Whole),
+            ("readinessGates", Whole),
+        ]),
+    ),
+    ("status", Whole),
+]);
 
 /// Row condition of a finished pod.
 pub(super) fn conditions(pod: &Value) -> Vec<Value> {

@@ -89,8 +89,18 @@ impl ResponseEncoder {
         }
     }
 
-    /// The message of any other object, without its envelope.
+    /// The message of any other object, without its envelope. That of its metadata is cached, because the garbage collector
+    /// and each other controller of metadata list all custom resources.
     async fn encoded_message(&self, object: Object) -> Result<Bytes, Status> {
+        let key = match (&object, &self.negotiated.shape) {
+            (Object::Stored(entry), As::PartialList(_)) => self.key_of_metadata(entry),
+            _ => None,
+        };
+        let encodings = self.server.storage.cache.encodings();
+        if let Some(cached) = key.as_ref().and_then(|key| encodings.get(key)) {
+            return Ok(cached);
+        }
+
         let permit = &mut WorkPermit::acquire().await;
         let envelope = match (object, self.shared_form()) {
             (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
@@ -103,6 +113,9 @@ impl ResponseEncoder {
         };
 
         let message = Envelope::read(&envelope).map_err(internal)?.raw;
+        if let Some(key) = key {
+            encodings.offer(key, &[message]);
+        }
         Ok(envelope.slice_ref(message))
     }
 }

@@ -21,6 +21,9 @@ pub(super) enum SharedForm {
     Protobuf = 1,
 }
 
+/// Number of the message of a PartialObjectMetadata in the keys of the cache.
+const METADATA: u32 = 2;
+
 impl SharedForm {
     pub(super) fn encode(self, document: &Value, version: KubernetesVersion) -> Result<Bytes, Status> {
         match self {
@@ -205,6 +208,11 @@ impl ResponseEncoder {
             return None;
         }
         self.key(SharedForm::Json, entry, entry.mod_revision())
+    }
+
+    /// Key of the message of the object's metadata, which is the same in both versions of meta.k8s.io.
+    pub(super) fn key_of_metadata(&self, entry: &Entry) -> Option<EncodingKey> {
+        EncodingKey::current(entry, self.endpoint.resource.generation, self.group_version.clone(), METADATA)
     }
 
     fn key(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<EncodingKey> {

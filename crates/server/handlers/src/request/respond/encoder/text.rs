@@ -7,6 +7,8 @@ use crate::request::respond::{As, Format};
 use pintle_flowcontrol::cpu::WorkPermit;
 use pintle_meta::value::{to_pretty_json, write_json};
 use pintle_meta::{List, Map, Status, Str, Value};
+use pintle_resources::work_size;
+use pintle_schema::table::IncludeObject;
 use pintle_schema::yaml;
 use pintle_transport::Response;
 use pintle_watchcache::Entry;
@@ -47,6 +49,22 @@ impl TextItems {
         };
         self.encoder.stored(entry, entry.mod_revision())?.put_partial_json(version, out)
     }
+
+    /// Appends the row of a table as kubectl asks for it, from a part of the object. Appends nothing for other lists, or if the
+    /// whole object has to be decoded.
+    fn put_row(&self, permit: &mut WorkPermit, entry: &Entry, out: &mut Vec<u8>) -> Option<()> {
+        let ResponseEncoder { negotiated, include, default_name, server, endpoint, .. } = &self.encoder;
+        let (Text::Compact, As::Table(version), IncludeObject::Metadata, None) =
+            (self.frame.text, &negotiated.shape, include, default_name)
+        else {
+            return None;
+        };
+        endpoint.resource.strategy.row_inputs()?;
+
+        let stored = self.encoder.stored(entry, entry.mod_revision())?;
+        permit.reserve(work_size::of_encoded(stored.bytes));
+        stored.put_row_json(version, server.sources.unix_seconds(), out)
+    }
 }
 
 impl Items for TextItems {
@@ -74,6 +92,12 @@ impl Items for TextItems {
             }
             (object, _) => {
                 let permit = &mut WorkPermit::acquire().await;
+                if let Object::Stored(entry) = &object
+                    && self.put_row(permit, entry, out).is_some()
+                {
+                    return Ok(true);
+                }
+
                 let object = self.encoder.object_value(permit, object)?;
                 self.frame.item(self.encoder.item(object)?, out);
             }
