@@ -15,7 +15,6 @@
 //! - A loop over many objects calls [`check_slice`], then tokio's `consume_budget().await`, for each. A response
 //!   body must do that, because it runs on a worker.
 //! - A read or a body takes a [`WorkPermit`] before it decodes an object. That moves it to the request threads.
-//! - A write awaits [`yield_to_cohort`] between its stages.
 //!
 //! A request is received and authenticated before its flow is known, so a burst delays others by that time.
 
@@ -35,7 +34,7 @@ pub use body::BodyCpu;
 pub use events::EventTurn;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
-pub use slice::{check_slice, count_sent, yield_to_cohort, yield_while_busy};
+pub use slice::{check_slice, count_sent, yield_while_busy};
 pub use threads::{
     EvaluationPlace, EvaluationPlaces, NeedsThread, RequestThreads, ThreadsOfRequest, WorkPermit,
 };

@@ -23,8 +23,6 @@ struct Slice {
     items: u32,
     has_more: bool,
     needs_turn: bool,
-    has_cohort: bool,
-    has_yielded_to_cohort: bool,
 }
 
 /// Result of one poll, and what it has used.
@@ -40,8 +38,6 @@ pub(super) struct Polled<T> {
     pub(super) has_more: bool,
     /// Whether the work has stopped to wait for a turn of its flow. Nothing else wakes it.
     pub(super) needs_turn: bool,
-    /// Whether the work has stopped between two stages, and has woken itself.
-    pub(super) has_yielded_to_cohort: bool,
 }
 
 /// Restores the outer slice, also after a panic.
@@ -60,8 +56,6 @@ pub(super) fn run<T>(now: Instant, end: Instant, poll: impl FnOnce() -> Poll<T>)
         items: 0,
         has_more: false,
         needs_turn: false,
-        has_cohort: false,
-        has_yielded_to_cohort: false,
     };
     let _restore = Restore(CURRENT.replace(Some(slice)));
 
@@ -78,7 +72,6 @@ pub(super) fn run<T>(now: Instant, end: Instant, poll: impl FnOnce() -> Poll<T>)
         items: slice.items,
         has_more: slice.has_more || !has_budget_remaining(),
         needs_turn: slice.needs_turn,
-        has_yielded_to_cohort: slice.has_yielded_to_cohort,
     }
 }
 
@@ -139,36 +132,6 @@ pub(super) async fn end_turn() {
         }
 
         has_turn = true;
-        Poll::Pending
-    })
-    .await;
-}
-
-/// Lets the current poll yield to a cohort.
-pub(super) fn join_cohort() {
-    update(|slice| slice.has_cohort = true);
-}
-
-/// Call this between two stages of a request. If it has a cohort, the others run the first stage before it begins
-/// the second. Otherwise this returns at once. docs/decisions/cohorts.md has the reason.
-pub async fn yield_to_cohort() {
-    let has_cohort = update(|slice| {
-        slice.has_yielded_to_cohort = slice.has_cohort;
-        slice.has_cohort
-    });
-
-    if has_cohort != Some(true) {
-        return;
-    }
-
-    // Its thread expects the wake-up within this poll. tokio's `yield_now` may put it off.
-    let mut has_yielded = false;
-    poll_fn(|context| {
-        if std::mem::replace(&mut has_yielded, true) {
-            return Poll::Ready(());
-        }
-
-        context.waker().wake_by_ref();
         Poll::Pending
     })
     .await;

@@ -31,7 +31,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Expected time of a batch. A longer one makes larger cohorts, and lets the requests of other flows wait longer.
+/// Expected time of a batch. A longer one saves locks of the queue, but lets the requests of other flows wait longer.
 const BATCH_TIME: Duration = Duration::from_millis(4);
 /// Places for long evaluations, for each worker. They are more than the threads that one flow can get.
 const PLACES_PER_WORKER: usize = 5;

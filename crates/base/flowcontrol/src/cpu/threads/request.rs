@@ -16,9 +16,6 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// CPU time after which a request that still yields to its cohort returns to the queue.
-const COHORT_TIME_MAX: Duration = Duration::from_millis(1);
-
 /// The next poll of a request.
 pub(super) type Job = Runnable<Arc<Request>>;
 
@@ -36,16 +33,12 @@ struct Progress {
     lane: Lane,
     /// Since when the request waits together with others; `None` once it has been polled.
     waiting_since: Option<Instant>,
-    /// The CPU time of its turn so far, if it runs in a cohort.
-    cohort_time: Option<Duration>,
-    /// Its next stage, after it has yielded to its cohort. The thread takes it from here.
-    next_stage: Option<Job>,
 }
 
 impl Request {
     pub(super) fn new(threads: &RequestThreads, flow: &Arc<Flow>, usage: &Arc<RequestUsage>) -> Arc<Request> {
         let progress =
-            Progress { lane: Lane::Short, waiting_since: None, cohort_time: None, next_stage: None };
+            Progress { lane: Lane::Short, waiting_since: None };
         Arc::new(Request {
             threads: threads.clone(),
             flow: Arc::clone(flow),
@@ -88,70 +81,35 @@ impl Request {
         if has_waiters {
             progress.waiting_since.get_or_insert(now);
         }
-        progress.cohort_time = None;
         (progress.lane, progress.lane.rank(self.began, now))
     }
 
-    /// Lets the request yield between its stages, until [`COHORT_TIME_MAX`].
-    pub(super) fn join_cohort(&self) {
-        self.progress.lock().cohort_time = Some(Duration::ZERO);
-    }
-
-    /// The poll with which the request goes on, if it has just yielded to its cohort.
-    pub(super) fn take_next_stage(&self) -> Option<Job> {
-        self.progress.lock().next_stage.take()
-    }
-
-    /// Makes the flow pay for `cost`, in a turn that has taken `turn_cost` so far.
-    pub(super) fn charge(&self, cost: Duration, turn_cost: Duration) {
+    /// Makes the flow pay for a poll.
+    pub(super) fn charge(&self, cost: Duration) {
         self.account().charge(cost, self.shares(), self.threads.0.summary.clock());
-        self.account().record_cost(turn_cost);
+        self.account().record_cost(cost);
     }
 
     /// The charge is part of the poll, so that the usage is complete when the response is there.
     fn poll<F: Future>(&self, work: Pin<&mut F>, context: &mut Context<'_>) -> Poll<F::Output> {
         let now = Instant::now();
-        let cohort_time = self.end_wait(now);
+        if let Some(since) = self.progress.lock().waiting_since.take() {
+            self.usage.add_wait(Wait::Queue, now - since);
+        }
 
-        let polled = slice::run(now, now + SLICE, || {
-            if cohort_time.is_some() {
-                slice::join_cohort();
-            }
-            work.poll(context)
-        });
-
-        let cost = polled.cost + POLL_OVERHEAD;
-        let turn_cost = cohort_time.unwrap_or_default() + cost;
+        let polled = slice::run(now, now + SLICE, || work.poll(context));
         self.usage.add_cpu_time(polled.cost);
-        self.charge(cost, turn_cost);
+        self.charge(polled.cost + POLL_OVERHEAD);
 
         if polled.has_more {
             self.progress.lock().lane = Lane::Sliced;
-        } else if polled.has_yielded_to_cohort && turn_cost < COHORT_TIME_MAX {
-            self.progress.lock().cohort_time = Some(turn_cost);
         }
         polled.result
-    }
-
-    /// Returns the CPU time of the turn so far, if the request runs in a cohort.
-    fn end_wait(&self, now: Instant) -> Option<Duration> {
-        let mut progress = self.progress.lock();
-        if let Some(since) = progress.waiting_since.take() {
-            self.usage.add_wait(Wait::Queue, now - since);
-        }
-        progress.cohort_time.take()
     }
 }
 
 /// Called when a request is woken. If it has woken itself, that is on its thread, right after its poll.
 fn schedule(job: Job) {
     let request = Arc::clone(job.metadata());
-    let mut progress = request.progress.lock();
-    if progress.cohort_time.is_some() {
-        progress.next_stage = Some(job);
-        return;
-    }
-
-    drop(progress);
     request.threads.enqueue(job);
 }

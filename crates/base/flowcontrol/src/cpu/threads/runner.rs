@@ -15,8 +15,6 @@ use tokio::time::Instant;
 
 /// Time after which a sleeping thread ends.
 const IDLE_MAX: Duration = Duration::from_secs(10);
-/// Requests in a batch, from which they run as a cohort.
-const COHORT_MIN: usize = 3;
 
 /// What the monitor and the other threads see of a request thread. Its lock is taken after that of the queue.
 #[derive(Debug, Default)]
@@ -59,7 +57,7 @@ impl Runner {
         let (request, _) = work.polled.take_if(|(_, since)| since.elapsed() >= LONG_POLL)?;
 
         // The poll is only charged when it ends. Until then, its flow would go first with each of its other requests.
-        request.charge(LONG_POLL, LONG_POLL);
+        request.charge(LONG_POLL);
         Some((request, std::mem::take(&mut work.batch)))
     }
 
@@ -113,11 +111,6 @@ impl Runner {
         }
         threads.provide_thread(state);
 
-        if batch.len() >= COHORT_MIN {
-            for job in &batch {
-                job.metadata().join_cohort();
-            }
-        }
         self.work.lock().batch = batch.into();
     }
 
@@ -131,16 +124,9 @@ impl Runner {
             // This gives the poll the timers and sockets of the runtime, and the budget that `check_slice` uses up.
             MutexGuard::unlocked(&mut work, || threads.0.runtime.block_on(async { job.run() }));
             let is_replaced = work.polled.take().is_none();
-
-            let next_stage = request.take_next_stage();
             if is_replaced {
-                drop(work);
-                if let Some(job) = next_stage {
-                    threads.enqueue(job);
-                }
                 return Some(request);
             }
-            work.batch.extend(next_stage);
         }
         None
     }

@@ -3,7 +3,7 @@
 use super::long_polls::THREADS_PER_WORKER;
 use super::*;
 use crate::cpu::tests::{flow, poll_once, spin};
-use crate::cpu::{LONG_POLL, SLICE, check_slice, yield_to_cohort};
+use crate::cpu::{LONG_POLL, SLICE, check_slice};
 use crate::operation::Operation;
 use std::pin::pin;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -248,59 +248,4 @@ async fn work_in_slices_lets_its_own_flow_go_on_and_pays() {
 
     list.await;
     assert!(usage.cpu_time() >= SLICE, "{usage:?}");
-}
-
-/// Order in which requests run their stages, if they enter the queue together. With the paused clock, no poll takes
-/// time, and so none is long.
-async fn order_of_stages(requests: usize, stages: &'static str) -> String {
-    let threads = threads();
-    let flow = flow("writer");
-    let order = Arc::new(Mutex::new(String::new()));
-
-    // The first thread only starts when this task waits.
-    let start = |_| {
-        let order = Arc::clone(&order);
-        threads.spawn(&flow, &Arc::default(), async move {
-            for stage in stages.chars() {
-                order.lock().push(stage);
-                yield_to_cohort().await;
-            }
-        })
-    };
-    let tasks: Vec<_> = (0..requests).map(start).collect();
-
-    // The paused clock does not advance while blocking work runs.
-    let runtime = Handle::current();
-    let all = JoinSet::from_iter(tasks).join_all();
-    tokio::task::spawn_blocking(move || runtime.block_on(all)).await.unwrap();
-    order.lock().clone()
-}
-
-#[tokio::test(start_paused = true)]
-async fn requests_that_have_waited_together_run_each_stage_in_a_row() {
-    assert_eq!(order_of_stages(2, "12").await, "1212");
-    assert_eq!(order_of_stages(4, "12").await, "11112222");
-}
-
-#[tokio::test(start_paused = true)]
-async fn yields_to_a_cohort_do_not_extend_the_turn() {
-    let threads = threads();
-    let request = Request::new(&threads, &flow("writer"), &Arc::default());
-    let _task = Arc::clone(&request).spawn(async {
-        loop {
-            yield_to_cohort().await;
-        }
-    });
-
-    let mut next_stage = threads.next_batch(&mut threads.0.state.lock()).pop();
-    request.join_cohort();
-    let mut polls = 0;
-    while let Some(job) = next_stage {
-        job.run();
-        polls += 1;
-        next_stage = request.take_next_stage();
-    }
-
-    // Each poll is charged with 5 µs.
-    assert_eq!(polls, 200);
 }

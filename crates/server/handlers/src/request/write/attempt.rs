@@ -25,7 +25,6 @@ use super::stages::validating_admission::{self, Admitted};
 use super::stages::{escalation, field_manager, initial_status, metadata, prepare, validate};
 use pintle_auth::Attributes;
 use pintle_context::check_object_name;
-use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status, Str, UngatedChange, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::object_meta;
@@ -163,7 +162,6 @@ async fn mutate_existing(
 ) -> Result<Mutated, Status> {
     let document = field_manager::with_conversions(ctx, || info.updated(ctx, live, options)).await?;
     trace::requested_update(ctx, live, &document);
-    yield_to_cohort().await;
 
     let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
     escalation::check(ctx, &mutated.document, Some(live)).await?;
@@ -185,7 +183,6 @@ async fn mutate_new(
     }
 
     let object = field_manager::with_conversions(ctx, || info.created(ctx, options)).await?;
-    yield_to_cohort().await;
 
     let mut mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
     if UngatedChange::CreateByUpdateWipesSystemFields.applies(ctx.server.config.feature_gates) {
@@ -211,8 +208,6 @@ pub(super) async fn retry<T, F>(
 where
     F: Future<Output = Result<CommitOutcome<T>, Status>>,
 {
-    yield_to_cohort().await;
-
     let mut live = live::get_for_first_attempt(ctx, name, is_dry_run).await?;
     loop {
         let version = live.as_ref().map(LiveObject::version);
@@ -295,11 +290,9 @@ async fn commit_create(
 ) -> Result<CommitOutcome<LiveObject>, Status> {
     let status = initial_status::requested(ctx, &mutated.document);
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::create(ctx, mutated));
-    yield_to_cohort().await;
 
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::create(ctx, prepared).await)?;
-    yield_to_cohort().await;
 
     if matches!(base, Base::CreateOnUpdate) {
         Box::pin(authorize_create(ctx)).await?;
@@ -329,11 +322,9 @@ async fn commit_update(
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::update(ctx, mutated, live));
-    yield_to_cohort().await;
 
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::update(ctx, prepared, live).await)?;
-    yield_to_cohort().await;
 
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
 

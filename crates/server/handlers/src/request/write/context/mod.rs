@@ -13,7 +13,6 @@ use pintle_auth::Authorized;
 use pintle_context::{
     AuditAnnotations, AuditContext, Evaluator, Query, RequestInfo, Stages, Tracer, Warnings,
 };
-use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_identity::User;
 use pintle_meta::evaluation::Budget;
 use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
@@ -123,9 +122,7 @@ pub(super) fn begin(
 
 impl WriteContext {
     pub(super) async fn read_body(&self, body: Incoming) -> Result<Bytes, Status> {
-        let body = self.stages.run("read body", receive::read_body(body, self.deadline)).await?;
-        yield_to_cohort().await;
-        Ok(body)
+        self.stages.run("read body", receive::read_body(body, self.deadline)).await
     }
 
     pub(super) fn tracer(&self) -> Tracer<'_> {

@@ -2,7 +2,6 @@
 //! so that defaults belong to the client; before mutating admission, whose additions have no manager.
 
 use crate::request::write::context::{WriteContext, trace};
-use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::field::is_printable;
 use pintle_meta::{KubernetesVersion, Status, Str, Value};
 use pintle_resources::ConversionTable;
@@ -21,8 +20,6 @@ pub(crate) async fn with_conversions(
     ctx: &WriteContext,
     step: impl Fn() -> Result<Value, Status>,
 ) -> Result<Value, Status> {
-    yield_to_cohort().await;
-
     let document = ctx.conversions.complete(&ctx.server.apis.conversions, &ctx.endpoint.resource, step).await;
     document.inspect_err(|status| trace::invalid_document(ctx, status))
 }

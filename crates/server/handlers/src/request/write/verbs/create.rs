@@ -6,7 +6,6 @@ use crate::request::write::context::options::{OptionsKind, WriteOptions};
 use crate::request::write::stages::commit::CommitOptions;
 use crate::request::write::stages::{decode, field_manager, metadata, mutating_admission};
 use bytes::Bytes;
-use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
@@ -35,7 +34,6 @@ async fn create_once(
     metadata::set_namespace(ctx, &mut object)?;
     metadata::dedup_owner_references(ctx, &mut object, metadata::Source::Client);
     let object = with_managed_fields(ctx, object).await?;
-    yield_to_cohort().await;
 
     // Admission keeps this name, even if a webhook changes that of the object.
     ctx.name = object.name().into();

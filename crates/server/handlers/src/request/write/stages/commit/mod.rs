@@ -18,7 +18,6 @@ use crate::request::write::context::{WriteContext, trace};
 use author::Author;
 use bytes::Bytes;
 use pintle_admission::{EncodedQuota, QuotaReservation};
-use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status};
 use pintle_resources::{cache_status, storage_status};
 use pintle_storage::trace::{STAGE, shorten};
@@ -134,9 +133,6 @@ async fn put(
 
     // A create has read nothing, and the resource may lack the record that would fail its transaction.
     ctx.view().check_reachable().map_err(cache_status)?;
-
-    // Before the reservation of quota, for which other writes wait.
-    yield_to_cohort().await;
 
     let charge = stored.charge.take();
     let expected = live.map(|live| live.revision);
