@@ -38,6 +38,11 @@ pub(super) const ROWS: &[Row] = &[
     Row::requests("patch-status", "patch a Pod's status", Operation::write(patch_status).after(create_pod)),
     Row::requests("merge-patch", "merge patch of a label", Operation::write(merge_patch).after(create_pod)),
     Row::requests("json-patch", "JSON patch of a label", Operation::write(json_patch).after(create_pod)),
+    Row::requests(
+        "update-pod",
+        "update a Pod, JSON",
+        Operation::write(update_pod).after(create_pod).with(Exchange::Keep),
+    ),
     RENEW_LEASE,
     Row::requests("apply-deployment", "apply a Deployment", Operation::write(apply_deployment)),
     Row::requests("apply-yaml", "apply a Deployment, YAML", Operation::write(apply_yaml)),
@@ -116,6 +121,13 @@ fn merge_patch(worker: &Worker) -> Result<Call, Failure> {
 fn json_patch(worker: &Worker) -> Result<Call, Failure> {
     let patch = format!(r#"[{{"op":"add","path":"/metadata/labels/turn","value":"{}"}}]"#, worker.turn);
     Ok(Call::patch(prepared_pod(worker), JSON_PATCH, patch))
+}
+
+/// The Pod as the server has returned it, with its managed fields.
+fn update_pod(worker: &Worker) -> Result<Call, Failure> {
+    let mut pod = worker.object.clone();
+    manifests::set(&mut pod, &["metadata", "labels", "turn"], worker.turn.to_string());
+    Json.update(prepared_pod(worker), &pod)
 }
 
 fn prepared_pod(worker: &Worker) -> String {

@@ -40,6 +40,45 @@ async fn openapi_documents_are_updated_with_the_crds() {
 }
 
 #[tokio::test]
+async fn built_in_document_is_the_same_in_gzip() {
+    let mut cluster = Cluster::start().await;
+    let plain = cluster.client.get("/openapi/v3/api/v1", &[]).await;
+
+    // The second response comes from the cache.
+    for _ in 0..2 {
+        let reply = cluster.client.get("/openapi/v3/api/v1", &[("accept-encoding", "gzip")]).await;
+        assert_eq!(reply.headers["content-encoding"], "gzip");
+        assert_eq!(reply.headers["etag"], plain.headers["etag"]);
+
+        let document = std::io::read_to_string(flate2::read::GzDecoder::new(&reply.body[..])).unwrap();
+        assert!(document.as_bytes() == &plain.body[..]);
+    }
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn repeated_lists_of_metadata_in_protobuf_follow_each_change() {
+    const FOOS: &str = "/apis/example.com/v1/namespaces/default/foos";
+    const METADATA: &str =
+        "application/vnd.kubernetes.protobuf;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+    let mut cluster = Cluster::start().await;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", &object_schema(json!({})))).await;
+    let mut object = cluster.ok("POST", FOOS, &custom_object("Foos", "a")).await;
+
+    for (color, other) in [("crimson", "indigo"), ("indigo", "crimson")] {
+        *object.entry_at(&["metadata", "labels", "color"]).unwrap() = color.into();
+        object = cluster.ok("PUT", &format!("{FOOS}/a"), &json_text(&object)).await;
+
+        for _ in 0..2 {
+            let reply = cluster.client.get(FOOS, &[("accept", METADATA)]).await;
+            let text = String::from_utf8_lossy(&reply.body);
+            assert!(text.contains(color) && !text.contains(other), "{text}");
+        }
+    }
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
 async fn crd_does_not_replace_a_built_in_definition() {
     const NAME: &str = "io.k8s.api.apps.v1.Deployment";
     let mut cluster = Cluster::start().await;

@@ -2,7 +2,7 @@
 //! whole, and `null` where Go encodes an empty list as nil.
 
 use super::list;
-use crate::fixtures::{CONFIG_MAPS, json_text};
+use crate::fixtures::{CONFIG_MAPS, PODS, SERVICE_ACCOUNTS, json_text, pod_spec};
 use pintle_meta::value::{parse, to_pretty_json};
 use pintle_meta::{GroupVersion, Object, Value};
 use pintle_schema::protobuf::Envelope;
@@ -92,6 +92,30 @@ async fn repeated_gets_and_lists_return_the_bytes_of_the_decoded_object() {
                 assert!(body.ends_with(&format!("\"items\":[{item}]}}\n")), "{body}");
             }
         }
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn rows_and_metadata_of_pods_are_those_of_the_decoded_objects() {
+    let (server, mut connection) = Server::start().with_admin().await;
+    connection.create(SERVICE_ACCOUNTS, &json!({"metadata": {"name": "web"}})).await;
+    let mut spec = pod_spec();
+    spec["serviceAccountName"] = json!("web");
+    for name in ["a", "b"] {
+        connection
+            .create(PODS, &json!({"metadata": {"name": name, "annotations": {"a": "<"}}, "spec": spec}))
+            .await;
+    }
+
+    for shape in [PARTIAL, TABLE] {
+        let accept = format!("application/json{shape}");
+        let copied = parse(&get(&mut connection, PODS, &accept).await).unwrap();
+        // Indented JSON is always decoded.
+        let decoded = parse(&get(&mut connection, &format!("{PODS}?pretty=true"), &accept).await).unwrap();
+
+        assert_eq!(objects(&copied).len(), 2);
+        assert!(objects(&copied) == objects(&decoded), "{shape}");
     }
     server.stop().await;
 }

@@ -157,12 +157,12 @@ fn row_of_a_pod_needs_only_its_inputs() {
             "initContainerStatuses":[{"name":"first","state":{"terminated":{}}},{"name":"sidecar","started":true,"ready":true}],
             "containerStatuses":[{"name":"c","restartCount":2,"ready":true,"state":{"running":{}}}]}}"#;
     let storage = pods.storage.as_ref().unwrap();
-    let mut pod = form::from_stored(&pods, storage, version, json, 77).unwrap();
+    let mut pod = form::from_stored(pods, storage, version, json, 77).unwrap();
     let decoded = pod.clone();
     form::set_revision(&version.schema, &mut pod, 0);
 
     let bytes = &protobuf::encode_with_envelope(&version.schema, &pod).unwrap();
-    let object = StoredObject { resource: &pods, version, bytes, revision: 77, verdict: &Verdict::default() };
+    let object = StoredObject { resource: pods, version, bytes, revision: 77, verdict: &Verdict::default() };
     assert!(compare_row(object, &decoded, "a Pod with a sidecar"));
 }
 
