@@ -40,8 +40,6 @@ use openraft::metrics::RaftMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{LinearizerOption, Raft, RaftState, SnapshotPolicy};
 use parking_lot::Mutex;
-use pintle_storage::Batcher;
-use proposals::PendingProposal;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -106,8 +104,7 @@ pub struct Consensus {
     /// What a leader has shown to be wrong with the log of this member.
     log_fault: watch::Sender<Option<LogFault>>,
     proposals: Arc<ProposalQueue>,
-    batcher: Arc<Batcher<PendingProposal>>,
-    /// The term in which the log is known to have no CORRUPT alarm. It is locked while proposals or an alarm are passed
+    /// The term in which the log is known to have no CORRUPT alarm. It is locked while a proposal or an alarm is passed
     /// to openraft, which appends them in that order.
     term_without_alarm: Arc<tokio::sync::Mutex<Option<u64>>>,
 }
@@ -182,7 +179,6 @@ impl Consensus {
             log_reader,
             log_fault: watch::Sender::new(None),
             proposals: ProposalQueue::new(),
-            batcher: Arc::new(Batcher::lingering()),
             term_without_alarm: Arc::default(),
         })
     }
