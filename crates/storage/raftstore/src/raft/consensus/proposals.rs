@@ -51,12 +51,13 @@ impl Consensus {
         queued: QueuedProposal,
     ) -> Result<(u64, ApplyResult), ConsensusError> {
         // The state machine can't reject what a CORRUPT alarm forbids, because members of 0.4 would apply it.
-        let mut term_without_alarm = self.term_without_alarm.lock().await;
-        let (term, has_alarm) = match *term_without_alarm {
+        let term_without_alarm = self.term_without_alarm.read().await;
+        let known = *term_without_alarm.lock();
+        let (term, has_alarm) = match known {
             Some(term) if term == self.leadership().term => (term, false),
             Some(_) | None => self.inspect(term_and_alarm).await?,
         };
-        *term_without_alarm = if has_alarm { None } else { Some(term) };
+        *term_without_alarm.lock() = if has_alarm { None } else { Some(term) };
         if has_alarm && !passes_alarm(&command) {
             return Err(ConsensusError::Corrupt);
         }
