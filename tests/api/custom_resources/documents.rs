@@ -42,11 +42,14 @@ async fn openapi_documents_are_updated_with_the_crds() {
 #[tokio::test]
 async fn built_in_document_is_the_same_in_gzip() {
     let mut cluster = Cluster::start().await;
-    let plain = cluster.client.get("/openapi/v3/api/v1", &[]).await;
+    let plain = cluster.client.get("/openapi/v3/api/v1", &[("authorization", TOKEN)]).await;
 
     // The second response comes from the cache.
     for _ in 0..2 {
-        let reply = cluster.client.get("/openapi/v3/api/v1", &[("accept-encoding", "gzip")]).await;
+        let reply = cluster
+            .client
+            .get("/openapi/v3/api/v1", &[("authorization", TOKEN), ("accept-encoding", "gzip")])
+            .await;
         assert_eq!(reply.headers["content-encoding"], "gzip");
         assert_eq!(reply.headers["etag"], plain.headers["etag"]);
 
@@ -70,7 +73,7 @@ async fn repeated_lists_of_metadata_in_protobuf_follow_each_change() {
         object = cluster.ok("PUT", &format!("{FOOS}/a"), &json_text(&object)).await;
 
         for _ in 0..2 {
-            let reply = cluster.client.get(FOOS, &[("accept", METADATA)]).await;
+            let reply = cluster.client.get(FOOS, &[("authorization", TOKEN), ("accept", METADATA)]).await;
             let text = String::from_utf8_lossy(&reply.body);
             assert!(text.contains(color) && !text.contains(other), "{text}");
         }
