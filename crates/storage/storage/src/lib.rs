@@ -10,6 +10,7 @@ pub mod etcd;
 pub mod key;
 pub mod memory;
 
+mod batcher;
 mod clusters;
 mod error;
 mod lease;
@@ -22,6 +23,7 @@ mod txn;
 mod value;
 mod watch;
 
+pub use batcher::{ActiveWriter, Batcher, Urgency, with_urgency};
 pub use clusters::{
     ClusterIndex, ClusterRevision, StorageClusters, Switchable, is_custom_prefix, override_covers,
 };

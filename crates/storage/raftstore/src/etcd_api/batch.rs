@@ -11,6 +11,7 @@ use crate::request_span::request_span;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
 use http::HeaderMap;
+use pintle_storage::{Urgency, with_urgency};
 use pintle_wire::GrpcMethod;
 use pintle_wire::pintle::batch::batch_server::Batch;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse, Failure, Marker, call_request, call_response};
@@ -125,7 +126,12 @@ impl CallStream {
     async fn call(&self, request: CallRequest) -> Reply {
         let id = request.id;
         let mut memory = None;
-        let outcome = self.observed(request, &mut memory).await;
+        let urgency = match request {
+            CallRequest { is_urgent: true, .. } => Urgency::Urgent,
+            CallRequest { is_one_off: true, .. } => Urgency::OneOff,
+            _ => Urgency::Normal,
+        };
+        let outcome = with_urgency(urgency, self.observed(request, &mut memory)).await;
         let response = outcome.unwrap_or_else(|status| {
             let failure = Failure { code: status.code().into(), message: status.message().to_owned() };
             call_response::Response::Failure(failure)

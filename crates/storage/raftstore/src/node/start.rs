@@ -315,6 +315,7 @@ impl Node {
             certificate: None,
         };
 
+        node.run(inner.consensus.submit_proposals());
         node.run(confirm_reads(Arc::clone(&inner), read_queue));
         node.run(complete_start(Arc::clone(&inner)));
         node.run(revoke_expired_leases(Arc::clone(&inner)));

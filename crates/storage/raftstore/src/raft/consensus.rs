@@ -40,6 +40,8 @@ use openraft::metrics::RaftMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{LinearizerOption, Raft, RaftState, SnapshotPolicy};
 use parking_lot::Mutex;
+use pintle_storage::Batcher;
+use proposals::PendingProposal;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -104,10 +106,10 @@ pub struct Consensus {
     /// What a leader has shown to be wrong with the log of this member.
     log_fault: watch::Sender<Option<LogFault>>,
     proposals: Arc<ProposalQueue>,
-    /// The term in which the log is known to have no CORRUPT alarm. openraft appends entries in the order in which it gets
-    /// them. So an alarm is passed to it under the exclusive lock, and a proposal under the shared one. Proposals must not
-    /// exclude each other: an API server with embedded storage may not poll a request for a long time.
-    term_without_alarm: Arc<tokio::sync::RwLock<Mutex<Option<u64>>>>,
+    batcher: Arc<Batcher<PendingProposal>>,
+    /// The term in which the log is known to have no CORRUPT alarm. It is locked while proposals or an alarm are passed
+    /// to openraft, which appends them in that order.
+    term_without_alarm: Arc<tokio::sync::Mutex<Option<u64>>>,
 }
 
 impl std::fmt::Debug for Consensus {
@@ -180,6 +182,7 @@ impl Consensus {
             log_reader,
             log_fault: watch::Sender::new(None),
             proposals: ProposalQueue::new(),
+            batcher: Arc::new(Batcher::lingering()),
             term_without_alarm: Arc::default(),
         })
     }

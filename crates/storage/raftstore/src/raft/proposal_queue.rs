@@ -9,6 +9,7 @@
 //!
 //! The window adapts to the latency of proposals: it holds as much as can be applied within [`LATENCY`].
 
+use super::ConsensusError;
 use openraft::RaftTypeConfig;
 use openraft::raft::responder::Responder;
 use openraft::type_config::alias::LogIdOf;
@@ -176,16 +177,24 @@ impl Drop for QueuedProposal {
 /// whose client no longer waits is still written and applied.
 #[derive(Debug)]
 pub(super) struct ProposalResponder<T> {
-    client: oneshot::Sender<T>,
+    client: oneshot::Sender<Result<T, ConsensusError>>,
     queued: QueuedProposal,
     is_committed: bool,
 }
 
 impl<T> ProposalResponder<T> {
     /// Creates a responder and the receiver of the outcome, which fails if consensus stops.
-    pub(super) fn new(queued: QueuedProposal) -> (ProposalResponder<T>, oneshot::Receiver<T>) {
+    pub(super) fn new(
+        queued: QueuedProposal,
+    ) -> (ProposalResponder<T>, oneshot::Receiver<Result<T, ConsensusError>>) {
         let (client, outcome) = oneshot::channel();
         (ProposalResponder { client, queued, is_committed: false }, outcome)
+    }
+
+    /// Fails a proposal that does not enter the log.
+    pub(super) fn reject(self, error: ConsensusError) {
+        // The client may no longer wait.
+        let _ = self.client.send(Err(error));
     }
 }
 
@@ -199,7 +208,7 @@ impl<C: RaftTypeConfig, T: Send + 'static> Responder<C, T> for ProposalResponder
             self.queued.applied();
         }
         // The client may no longer wait.
-        let _ = self.client.send(outcome);
+        let _ = self.client.send(Ok(outcome));
     }
 }
 

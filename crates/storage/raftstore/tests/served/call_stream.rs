@@ -96,7 +96,11 @@ async fn calls_have_the_results_of_unary_calls() {
         put(String::new(), 0),
         put("k".to_owned(), 7),
     ];
-    let calls = (0..).zip(requests.clone()).map(|(id, request)| CallRequest { id, request: Some(request) });
+    let calls = (0..).zip(requests.clone()).map(|(id, request)| CallRequest {
+        id,
+        request: Some(request),
+        ..Default::default()
+    });
     let mut responses = connection.stream(stream::iter(calls)).await;
 
     for _ in &requests {
@@ -111,11 +115,12 @@ async fn an_unknown_call_fails_alone_and_an_oversized_one_ends_the_stream() {
     let members = Members::start_single().await;
     let mut connection = Connection::open(&members).await;
 
-    let mut responses = connection.stream(stream::iter([CallRequest { id: 5, request: None }])).await;
+    let mut responses =
+        connection.stream(stream::iter([CallRequest { id: 5, request: None, ..Default::default() }])).await;
     assert_eq!(next(&mut responses).await, (5, failure(&Status::unimplemented("unknown type of call"))));
     assert_eq!(next(&mut responses).await.1, Response::Closed(Marker {}));
 
-    let oversized = CallRequest { id: 1, request: Some(put("k".repeat(100_000), 0)) };
+    let oversized = CallRequest { id: 1, request: Some(put("k".repeat(100_000), 0)), ..Default::default() };
     let mut responses = connection.stream(stream::iter([oversized])).await;
     assert_eq!(responses.message().await.unwrap_err().code(), Code::OutOfRange);
     assert_eq!(members.node(0).revision(), 1);
@@ -140,7 +145,9 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
 
     let mut connection = Connection::open_at(&url).await;
     let read = txn(request_op::Request::RequestRange(get("k")));
-    let calls = (0..).map(move |id| CallRequest { id, request: Some(read.clone()) }).take(CALLS);
+    let calls = (0..)
+        .map(move |id| CallRequest { id, request: Some(read.clone()), ..Default::default() })
+        .take(CALLS);
     let _unread = connection.stream(stream::iter(calls)).await;
 
     // The client's window takes a few of them.
@@ -151,7 +158,8 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
 async fn a_member_that_stops_responds_to_every_call_that_it_has_started() {
     let members = Members::start_single().await;
     let mut connection = Connection::open(&members).await;
-    let calls = (0..2000).map(|id| CallRequest { id, request: Some(put(id.to_string(), 0)) });
+    let calls =
+        (0..2000).map(|id| CallRequest { id, request: Some(put(id.to_string(), 0)), ..Default::default() });
     let mut responses = connection.stream(stream::iter(calls).chain(stream::pending())).await;
 
     let mut responded = BTreeSet::new();

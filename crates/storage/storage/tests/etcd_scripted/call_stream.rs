@@ -4,7 +4,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pintle_storage::etcd::Etcd;
-use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn};
+use pintle_storage::{
+    Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, Urgency, with_urgency,
+};
 use pintle_wire::etcdserverpb as wire;
 use pintle_wire::pintle::batch::call_response::Response;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse, Failure, Marker};
@@ -84,6 +86,24 @@ async fn responses_reach_their_callers_in_any_order() {
     assert_eq!(first.map(|response| response.revision), Ok(Revision::new(100)));
     assert_eq!(second, Err(Error::LeaseNotFound));
     assert_eq!(fake.txns(), 0);
+}
+
+#[tokio::test]
+async fn the_member_learns_which_writes_are_urgent() {
+    let (_fake, client, mut stream) = opened().await;
+
+    for (urgency, revision) in [(Urgency::Urgent, 100), (Urgency::Normal, 101), (Urgency::Patient, 102)] {
+        let responding = async {
+            let request = stream.request().await;
+            respond(&stream, request.id, written(revision)).await;
+            request
+        };
+
+        let (response, received) = tokio::join!(with_urgency(urgency, client.txn(write())), responding);
+        response.expect("the member responds");
+        assert_eq!(received.is_urgent, urgency == Urgency::Urgent);
+        assert_eq!(received.is_one_off, urgency == Urgency::Patient);
+    }
 }
 
 #[tokio::test]

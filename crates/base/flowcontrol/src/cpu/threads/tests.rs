@@ -193,8 +193,7 @@ async fn threads_are_contended_while_requests_wait() {
     let _task = threads.spawn(&flood, &Arc::default(), async {});
     assert!(!threads.is_contended());
 
-    let is_light = |flow: &Flow| flow.thread_cpu.is_light(threads.0.summary.clock());
-    assert!(!is_light(&flood) && is_light(&flow("other")));
+    assert!(!threads.is_light(&flood) && threads.is_light(&flow("other")));
     let _ = poll_once(pin!(advance(Duration::from_millis(10))));
     assert!(threads.is_contended());
 }

@@ -61,8 +61,8 @@ impl Consensus {
         }
 
         // It is reset first, because the entry may be appended even if the caller stops waiting.
-        let mut term_without_alarm = self.term_without_alarm.write().await;
-        *term_without_alarm.get_mut() = None;
+        let mut term_without_alarm = self.term_without_alarm.lock().await;
+        *term_without_alarm = None;
         self.change(change).await
     }
 

@@ -1,7 +1,8 @@
-//! Proposals of this member. openraft appends those that arrive together in one round, and the log syncs them together.
+//! Proposals of this member. They reach openraft in batches, because each of its rounds costs more than an entry:
+//! three passes of its loop, a hand-over to the log's thread and back, and a sync.
 //!
 //! ```text
-//! queue (limits bytes) --> propose --> openraft --> responder
+//! queue (limits bytes) --> propose --> batcher --> submit_proposals --> openraft --> responder
 //! ```
 //!
 //! A leader may stop responding to requests. A frozen leader keeps its connections open, and the other members elect a
@@ -18,8 +19,26 @@ use bytes::Bytes;
 use openraft::RaftState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::RaftError;
+use openraft::raft::ClientWriteResult;
 use openraft::vote::leader_id_std::CommittedLeaderId;
+use pintle_storage::Batcher;
+use std::sync::Arc;
 use tokio::time::Instant;
+
+/// A proposal that waits for its batch.
+pub(super) struct PendingProposal {
+    command: Bytes,
+    responder: ProposalResponder<ClientWriteResult<Config>>,
+}
+
+/// Fails all pending and later proposals when it is dropped.
+struct CloseWhenDropped(Arc<Batcher<PendingProposal>>);
+
+impl Drop for CloseWhenDropped {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
 
 impl Consensus {
     /// Waits until a command of this size in bytes may be proposed.
@@ -50,28 +69,52 @@ impl Consensus {
         command: Bytes,
         queued: QueuedProposal,
     ) -> Result<(u64, ApplyResult), ConsensusError> {
-        // The state machine can't reject what a CORRUPT alarm forbids, because members of 0.4 would apply it.
-        let term_without_alarm = self.term_without_alarm.read().await;
-        let known = *term_without_alarm.lock();
-        let (term, has_alarm) = match known {
-            Some(term) if term == self.leadership().term => (term, false),
-            Some(_) | None => self.inspect(term_and_alarm).await?,
-        };
-        *term_without_alarm.lock() = if has_alarm { None } else { Some(term) };
-        if has_alarm && !passes_alarm(&command) {
-            return Err(ConsensusError::Corrupt);
-        }
-
-        // In a later term, the log may have an alarm that another leader has appended.
         let (responder, outcome) = ProposalResponder::new(queued);
-        let write = self.raft.write(Proposal(command)).with_leader(CommittedLeaderId::new(term));
-        write.responder(responder).await.map_err(stopped)?;
-        drop(term_without_alarm);
+        let _writer = self.batcher.push(PendingProposal { command, responder }).ok_or_else(ended)?;
 
-        match outcome.await.map_err(|_| ended())? {
+        match outcome.await.map_err(|_| ended())?? {
             Ok(response) => Ok((response.log_id.index, response.data)),
             Err(error) => Err(not_written(RaftError::APIError(error))),
         }
+    }
+
+    /// Returns the task that passes proposals to openraft. They fail once it has ended or is dropped.
+    pub(crate) fn submit_proposals(&self) -> impl Future<Output = ()> + use<> {
+        let consensus = self.clone();
+        let batcher = CloseWhenDropped(Arc::clone(&self.batcher));
+
+        async move {
+            while let Some(batch) = batcher.0.next().await {
+                if let Err(error) = consensus.submit(batch).await {
+                    tracing::debug!(%error, "consensus has stopped; proposals fail");
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Passes a batch to openraft, without the proposals that a CORRUPT alarm forbids. The state machine can't reject
+    /// those instead, because members of 0.4 would apply them.
+    async fn submit(&self, batch: Vec<PendingProposal>) -> Result<(), ConsensusError> {
+        let mut term_without_alarm = self.term_without_alarm.lock().await;
+        let (term, has_alarm) = match *term_without_alarm {
+            Some(term) if term == self.leadership().term => (term, false),
+            Some(_) | None => self.inspect(term_and_alarm).await?,
+        };
+        *term_without_alarm = if has_alarm { None } else { Some(term) };
+
+        // openraft appends consecutive proposals together.
+        for PendingProposal { command, responder } in batch {
+            if has_alarm && !passes_alarm(&command) {
+                responder.reject(ConsensusError::Corrupt);
+                continue;
+            }
+
+            // In a later term, the log may have an alarm that another leader has appended.
+            let write = self.raft.write(Proposal(command)).with_leader(CommittedLeaderId::new(term));
+            write.responder(responder).await.map_err(stopped)?;
+        }
+        Ok(())
     }
 
     /// Waits for the response of `leader`, but only while it is the leader. For requests that can be repeated.

@@ -94,7 +94,9 @@ async fn state(node: &Node) -> String {
 
 /// Calls that the tenant `blue` must not make, and those of [`FOR_USERS`].
 fn forbidden_calls() -> Vec<Call> {
-    let batch = |request| Call::new("Batch/Calls", CallRequest { id: 1, request: Some(request) });
+    let batch = |request| {
+        Call::new("Batch/Calls", CallRequest { id: 1, request: Some(request), ..Default::default() })
+    };
     let mut calls = vec![
         Call::new("Lease/LeaseRevoke", pb::LeaseRevokeRequest { id: LEASE }),
         Call::new("Lease/LeaseKeepAlive", pb::LeaseKeepAliveRequest { id: LEASE }),

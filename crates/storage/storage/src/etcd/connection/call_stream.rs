@@ -2,7 +2,8 @@
 //! headers, trailers, a task on each side, and system calls of its own.
 //!
 //! ```text
-//! CallSlot::send --> queued --> sent --> member --> receive --> caller
+//! CallSlot::send --> writes (batched) --+--> sent --> member --> receive --> caller
+//!                '-> reads  (at once) --'
 //! ```
 //!
 //! A call fails with the status that a unary one would have. Only one that the member has certainly not started
@@ -18,9 +19,10 @@ use pintle_wire::pintle::batch::batch_client::BatchClient;
 use pintle_wire::pintle::batch::call_request::Request;
 use pintle_wire::pintle::batch::call_response::Response;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tonic::{Code, Status, Streaming};
 
+use crate::batcher::{Batcher, Urgency, urgency};
 use crate::dial::{Transport, TransportError};
 use crate::etcd::call::stream_request;
 use crate::trace;
@@ -45,9 +47,8 @@ enum Phase {
 /// The calls of one gRPC stream.
 struct Calls {
     slots: Arc<Semaphore>,
-    /// Calls that the connection has not taken yet; `None` once it takes no more.
-    queued: Mutex<Option<Vec<QueuedCall>>>,
-    queue_changed: Notify,
+    writes: Batcher<QueuedCall>,
+    reads: Batcher<QueuedCall>,
     sent: Mutex<SentCalls>,
 }
 
@@ -60,6 +61,7 @@ struct SentCalls {
 
 struct QueuedCall {
     request: Request,
+    urgency: Urgency,
     caller: Caller,
 }
 
@@ -162,13 +164,14 @@ impl CallSlot {
     }
 
     async fn send(self, request: Request) -> Result<Response, Status> {
+        let batcher = match request {
+            Request::Txn(_) => &self.calls.writes,
+            Request::Range(_) => &self.calls.reads,
+        };
+
         let (reply, response) = oneshot::channel();
-        let call = QueuedCall { request, caller: Caller { reply, _slot: self.slot } };
-        match &mut *self.calls.queued.lock() {
-            Some(queued) => queued.push(call),
-            None => return Err(local_status(TransportError::NotStarted)),
-        }
-        self.calls.queue_changed.notify_one();
+        let call = QueuedCall { request, urgency: urgency(), caller: Caller { reply, _slot: self.slot } };
+        let _writer = batcher.push(call).ok_or_else(|| local_status(TransportError::NotStarted))?;
 
         let outcome = response.await.unwrap_or(Err(TransportError::StreamEnded));
         outcome.map_err(local_status)
@@ -179,20 +182,9 @@ impl Calls {
     fn new() -> Calls {
         Calls {
             slots: Arc::new(Semaphore::new(CALLS_MAX)),
-            queued: Mutex::new(Some(Vec::new())),
-            queue_changed: Notify::new(),
+            writes: Batcher::lingering(),
+            reads: Batcher::immediate(),
             sent: Mutex::default(),
-        }
-    }
-
-    /// Waits for calls, and takes all that are queued. Returns `None` after [`stop_sending`](Self::stop_sending).
-    async fn take_queued(&self) -> Option<Vec<QueuedCall>> {
-        loop {
-            let batch = std::mem::take(self.queued.lock().as_mut()?);
-            if !batch.is_empty() {
-                return Some(batch);
-            }
-            self.queue_changed.notified().await;
         }
     }
 
@@ -201,7 +193,7 @@ impl Calls {
         let mut requests = Vec::with_capacity(batch.len());
         // `end` takes the same lock, so a call is either among the callers that it returns, or never sent.
         let mut sent = self.sent.lock();
-        for QueuedCall { request, caller } in batch {
+        for QueuedCall { request, urgency, caller } in batch {
             if sent.has_ended || caller.reply.is_closed() {
                 caller.not_started();
                 continue;
@@ -210,16 +202,18 @@ impl Calls {
             sent.last_id += 1;
             let id = sent.last_id;
             sent.callers.insert(id, caller);
-            requests.push(CallRequest { id, request: Some(request) });
+            requests.push(CallRequest {
+                id,
+                request: Some(request),
+                is_urgent: urgency == Urgency::Urgent,
+                is_one_off: urgency == Urgency::Patient,
+            });
         }
         requests
     }
 
     fn stop_sending(&self) {
-        let unsent = self.queued.lock().take();
-        self.queue_changed.notify_one();
-
-        for call in unsent.into_iter().flatten() {
+        for call in self.writes.close().into_iter().chain(self.reads.close()) {
             call.caller.not_started();
         }
     }
@@ -285,11 +279,13 @@ async fn receive(calls: &Calls, responses: &mut Streaming<CallResponse>) -> Resu
 
 /// Request side of the stream. tonic puts the messages that are ready together into one frame.
 fn requests(calls: &Arc<Calls>) -> impl Stream<Item = CallRequest> + use<> {
-    let batches = stream::unfold(Arc::clone(calls), |calls| async move {
-        let batch = calls.take_queued().await?;
-        Some((stream::iter(calls.register(batch)), calls))
-    });
-    batches.flatten()
+    let batches = |batcher: fn(&Calls) -> &Batcher<QueuedCall>| {
+        stream::unfold(Arc::clone(calls), move |calls| async move {
+            let batch = batcher(&calls).next().await?;
+            Some((stream::iter(calls.register(batch)), calls))
+        })
+    };
+    stream::select(batches(|calls| &calls.reads), batches(|calls| &calls.writes)).flatten()
 }
 
 /// Status of a call whose response is not the one of its method.

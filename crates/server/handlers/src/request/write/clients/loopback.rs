@@ -227,6 +227,7 @@ impl WriteContext {
             caller: Arc::clone(&USER),
             audit_id: String::new(),
             origin: if skips_webhooks { Origin::Loopback } else { Origin::Controller },
+            urgency: pintle_storage::Urgency::Normal,
             listed_key: None,
             conditions: Vec::new(),
             info: RequestInfo { namespace: namespace.clone(), ..RequestInfo::default() },

@@ -20,6 +20,7 @@ use pintle_resources::{ConversionTable, ResourceEndpoint};
 use pintle_schema::resource::{NameRule, Storage};
 use pintle_schema::validation::object_meta::NameCheck;
 use pintle_schema::validation::{UserInfo, ValidationContext};
+use pintle_storage::Urgency;
 use pintle_transport::{Incoming, Response};
 use pintle_watchcache::ResourceView;
 use std::sync::Arc;
@@ -50,6 +51,8 @@ pub(crate) struct WriteContext {
     /// Empty for a write of the server.
     pub(super) audit_id: String,
     pub(super) origin: Origin,
+    /// How long the write may wait for others in storage.
+    pub(super) urgency: Urgency,
     /// Further conditions of the transaction. If one fails, the write ends with 409.
     pub(super) conditions: Vec<pintle_storage::Compare>,
     pub(super) info: RequestInfo,
@@ -93,6 +96,11 @@ pub(super) fn begin(
         caller: request.user,
         audit_id: received.audit_id,
         origin: Origin::Client,
+        urgency: match received.usage.flow.get() {
+            _ if received.usage.held.get().is_some() => Urgency::Patient,
+            Some(flow) if server.flows.overtakes(flow) => Urgency::Urgent,
+            _ => Urgency::Normal,
+        },
         listed_key: None,
         conditions: Vec::new(),
         info: received.info,

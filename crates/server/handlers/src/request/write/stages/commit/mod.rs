@@ -22,7 +22,7 @@ use pintle_meta::{Object, ResourceVersion, Status};
 use pintle_resources::{cache_status, storage_status};
 use pintle_storage::trace::{STAGE, shorten};
 use pintle_storage::{
-    Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse,
+    Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse, with_urgency,
 };
 use std::ops::ControlFlow;
 
@@ -340,7 +340,7 @@ async fn run(
 
     // It stays unknown if the request is cancelled while it waits for storage.
     allocation.record(Outcome::Unknown);
-    let result = ctx.stages.run_in("storage", span, request).await;
+    let result = ctx.stages.run_in("storage", span, with_urgency(ctx.urgency, request)).await;
     allocation.record(match &result {
         Ok(response) if response.succeeded => Outcome::Stored,
         Err(error) if error.may_have_applied() => Outcome::Unknown,
