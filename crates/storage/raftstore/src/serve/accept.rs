@@ -1,6 +1,7 @@
 //! Accepts connections. TLS handshakes run concurrently, so that a slow client delays nobody.
 
 use super::authority::AuthorityFilter;
+use super::gathering::Gathering;
 use super::listener::{Listener, Listening};
 use crate::call_memory::{Client, ConnectionInfo, FlowsByName};
 use crate::node::Node;
@@ -37,7 +38,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
 /// A connection over any transport.
 pub(super) struct Connection {
-    stream: Box<dyn Duplex>,
+    stream: Gathering<Box<dyn Duplex>>,
     /// Set while incoming data has to be filtered.
     authority_filter: Option<Box<AuthorityFilter>>,
     /// `None` on a listener without a memory budget.
@@ -55,7 +56,7 @@ impl Connection {
         memory: Option<&ListenerMemory>,
     ) -> Result<Connection, NoMemory> {
         let mut connection = Connection {
-            stream,
+            stream: Gathering::new(stream),
             authority_filter: Some(Box::default()),
             client: None,
             certificate,

@@ -2,6 +2,7 @@
 
 mod accept;
 mod authority;
+mod gathering;
 mod grpc_metrics;
 mod listener;
 mod memory;
