@@ -3,11 +3,11 @@
 
 use futures_util::future::join_all;
 use pintle_handlers::{Server, StorageHealth};
-use pintle_retry::{Outage, OutageChange, next_tick};
+use pintle_retry::{Outage, OutageChange, next_tick, tick_after};
 use pintle_storage::{ClusterIndex, Error, Storage};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -30,6 +30,8 @@ async fn check_reads(server: &Server, cluster: ClusterIndex) {
     let mut outage = Outage::default();
 
     loop {
+        // A check that has timed out is followed by the next one at once, so that the return of storage shows without a delay.
+        let next_check = tick_after(Instant::now(), CHECK_INTERVAL);
         let storage = server.storage.clusters.get(cluster);
         let outcome = check(&**storage, health_timeout.max(ready_timeout)).await;
         let health = verdict(&outcome, health_timeout);
@@ -54,7 +56,7 @@ async fn check_reads(server: &Server, cluster: ClusterIndex) {
             None => {}
         }
 
-        next_tick(CHECK_INTERVAL).await;
+        sleep_until(next_check).await;
     }
 }
 
