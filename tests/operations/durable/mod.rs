@@ -5,6 +5,8 @@ mod directory;
 mod elections;
 mod etcd_tls;
 mod killed;
+#[cfg(target_os = "linux")]
+mod lone_requests;
 mod outage;
 mod replaced;
 mod several_clusters;

@@ -51,12 +51,7 @@ impl Drop for Restore {
 
 /// Polls work from `now`, in a slice that lasts until `end`.
 pub(super) fn run<T>(now: Instant, end: Instant, poll: impl FnOnce() -> Poll<T>) -> Polled<T> {
-    let slice = Slice {
-        end,
-        items: 0,
-        has_more: false,
-        needs_turn: false,
-    };
+    let slice = Slice { end, items: 0, has_more: false, needs_turn: false };
     let _restore = Restore(CURRENT.replace(Some(slice)));
 
     let stopwatch = Stopwatch::start(now);

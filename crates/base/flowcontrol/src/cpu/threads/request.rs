@@ -37,8 +37,7 @@ struct Progress {
 
 impl Request {
     pub(super) fn new(threads: &RequestThreads, flow: &Arc<Flow>, usage: &Arc<RequestUsage>) -> Arc<Request> {
-        let progress =
-            Progress { lane: Lane::Short, waiting_since: None };
+        let progress = Progress { lane: Lane::Short, waiting_since: None };
         Arc::new(Request {
             threads: threads.clone(),
             flow: Arc::clone(flow),
