@@ -126,7 +126,12 @@ async fn a_comparison_is_repeated_when_a_missing_member_returns() {
 
     members.restart(0).await;
     members.restart(2).await;
-    eventually!(members.node(0).put(put("other", "value")).await).await;
+    eventually!({
+        // On a busy machine, the others have raised the alarm before they were stopped. It must be raised again below.
+        members.node(0).disarm(Alarm { member: wrong, kind: AlarmKind::Corrupt }).await?;
+        members.node(0).put(put("other", "value")).await
+    })
+    .await;
 
     // The test does not stop it for its own finding, so it is like a member that was only paused.
     members.restart(1).await;
