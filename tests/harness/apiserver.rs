@@ -200,15 +200,9 @@ impl Apiserver {
         line.split_whitespace().next()?.parse().ok()
     }
 
-    /// How often the running threads have woken up. Only Linux reports that.
-    pub fn wake_ups(&self) -> u64 {
-        let of_thread = |thread: std::io::Result<std::fs::DirEntry>| {
-            // The thread may have ended in the meantime.
-            let status = std::fs::read_to_string(thread.ok()?.path().join("status")).ok()?;
-            let count = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?;
-            count.trim().parse::<u64>().ok()
-        };
-        std::fs::read_dir(format!("/proc/{}/task", self.process.id())).unwrap().filter_map(of_thread).sum()
+    /// ID of the process.
+    pub fn pid(&self) -> u32 {
+        self.process.id()
     }
 
     /// Log written so far.

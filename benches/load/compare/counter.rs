@@ -5,7 +5,7 @@ use super::operation::Access;
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
 use crate::measure::{cpu_since, cpu_times};
-use pintle_benches::usage::WakeUps;
+use pintle_launcher::WakeUps;
 use std::collections::HashMap;
 use std::fs;
 use std::time::Duration;

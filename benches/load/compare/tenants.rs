@@ -21,6 +21,7 @@ use crate::report::OutputArgs;
 use crate::retry::retry;
 use futures_util::future::{join_all, try_join_all};
 use pintle_benches::usage;
+use pintle_launcher::WakeUps;
 use rand::distr::{Alphanumeric, SampleString};
 use std::cell::Cell;
 use std::ops::Range;
@@ -233,7 +234,7 @@ async fn after_a_day(pool: &Pool, pid: u32, phase: Duration) -> Result<[Figure; 
     try_join_all((0..RENEWING_CLIENTS).map(|client| renew(client, later.clone()))).await?;
     sleep(RELEASE_TIME).await;
 
-    let wake_ups = usage::WakeUps::start(&[pid])?;
+    let wake_ups = WakeUps::start(&[pid])?;
     let cpu_before = usage::cpu(pid)?;
     sleep(phase).await;
 

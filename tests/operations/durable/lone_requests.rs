@@ -3,6 +3,7 @@
 
 use super::config_map;
 use crate::support::CONFIG_MAPS;
+use pintle_launcher::WakeUps;
 use pintle_skip::skip;
 use pintle_testkit::eventually;
 use pintle_tests::member::Plan;
@@ -61,7 +62,8 @@ async fn lone_requests_need_few_messages_and_wake_ups() {
     for limit in LIMITS {
         // Background work adds to the counts, so the requests are repeated until none falls among them.
         eventually!({
-            let before = [messages(&plan), server.wake_ups()];
+            let messages_before = messages(&plan);
+            let wake_ups = WakeUps::start(&[server.pid()]).unwrap();
             for _ in 0..REQUESTS {
                 changes += 1;
                 let patch = format!(r#"{{"data":{{"change":"{changes}"}}}}"#);
@@ -70,8 +72,8 @@ async fn lone_requests_need_few_messages_and_wake_ups() {
                 sleep(PAUSE).await;
             }
 
-            let wake_ups = server.wake_ups().saturating_sub(before[1]);
-            let messages = messages(&plan).saturating_sub(before[0]);
+            let wake_ups = wake_ups.count().unwrap();
+            let messages = messages(&plan).saturating_sub(messages_before);
             let is_within = |count, limit| (REQUESTS..=REQUESTS * limit).contains(&count);
             if is_within(messages, limit.messages) && is_within(wake_ups, limit.wake_ups) {
                 return Ok(());

@@ -16,6 +16,7 @@ mod member;
 pub mod pki;
 mod ports;
 mod process;
+mod wake_ups;
 
 #[cfg(feature = "cluster")]
 pub use interrupts::Interrupts;
@@ -23,3 +24,4 @@ pub use member::Member;
 pub use ports::{free_address, free_ports};
 pub use process::{Log, Process};
 pub use rustix::process::Signal;
+pub use wake_ups::WakeUps;
