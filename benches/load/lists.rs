@@ -3,7 +3,7 @@
 use crate::client::{Client, Pool, drain};
 use crate::failure::Failure;
 use crate::listing::start_informer;
-use crate::measure::{Measured, Meter, measure_until_aborted};
+use crate::measure::{Measured, Meter, ServerProcess, measure_until_aborted};
 use crate::pace::Pace;
 use crate::requests::{self, Requests, Verb};
 use crate::schedule::Schedule;
@@ -35,7 +35,11 @@ pub(crate) struct Lists {
 }
 
 /// Creates the objects, and then lists all objects of their kind repeatedly.
-pub(crate) async fn run(args: &Lists, endpoints: &[ApiEndpoint], pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn run(
+    args: &Lists,
+    endpoints: &[ApiEndpoint],
+    processes: &[ServerProcess],
+) -> Result<Measured, Failure> {
     let objects = &args.objects;
     if args.gzip && args.limit > 0 {
         return Err(Failure::Wrong("--gzip can not be combined with --limit".to_owned()));
@@ -62,7 +66,7 @@ pub(crate) async fn run(args: &Lists, endpoints: &[ApiEndpoint], pids: &[u32]) -
     let gzip = if args.gzip { ", gzip" } else { "" };
     let verb = if args.streaming { "streaming list" } else { "list" };
     let title = format!("{verb} {}, {media_type}{gzip}, {} clients", objects.kind.plural(), objects.clients);
-    measure_until_aborted(title, "lists", pids, &meter, work).await
+    Ok(measure_until_aborted(title, "lists", processes, &meter, work).await)
 }
 
 async fn repeat_list(mut client: Client, args: Lists, schedule: Arc<Schedule>, meter: Arc<Meter>) {

@@ -212,7 +212,11 @@ impl LoadArgs {
         match command {
             Command::Watch(Run { load, common }) => {
                 let max_p99 = common.thresholds.max_p99;
-                common.run(servers, report, async |to, pids| fanout::run(load, max_p99, to, pids).await).await
+                common
+                    .run(servers, report, async |to, processes| {
+                        fanout::run(load, max_p99, to, processes).await
+                    })
+                    .await
             }
             Command::Requests(request) | Command::Request(request) => match request {
                 RequestCommand::Create(run) => self.repeat(Verb::Create, &run.load, &run.common).await,
@@ -221,18 +225,24 @@ impl LoadArgs {
                 RequestCommand::Get(run) => self.repeat(Verb::Get, &run.load, &run.common).await,
                 RequestCommand::Lease(run) => self.repeat(Verb::Lease, &run.load, &run.common).await,
                 RequestCommand::List(Run { load, common }) => {
-                    common.run(servers, report, async |to, pids| lists::run(load, to, pids).await).await
+                    common
+                        .run(servers, report, async |to, processes| lists::run(load, to, processes).await)
+                        .await
                 }
             },
             Command::Fill(run) => self.repeat(Verb::Create, &run.load, &run.common.keeping()).await,
             Command::Idle(Run { load, common }) => {
-                common.run(servers, report, async |to, pids| fanout::idle(load, to, pids).await).await
+                common
+                    .run(servers, report, async |to, processes| fanout::idle(load, to, processes).await)
+                    .await
             }
             Command::Cluster(Run { load, common }) => {
-                common.run(servers, report, async |to, pids| cluster::run(load, to, pids).await).await
+                common
+                    .run(servers, report, async |to, processes| cluster::run(load, to, processes).await)
+                    .await
             }
             Command::Definitions(Run { load, common }) => {
-                common.run(servers, report, async |to, pids| crds::run(load, to, pids).await).await
+                common.run(servers, report, async |to, processes| crds::run(load, to, processes).await).await
             }
             Command::Soak(soak) => soak::run(soak, servers, report).await,
             Command::Clean => {
@@ -253,7 +263,9 @@ impl LoadArgs {
 
     async fn repeat(&self, verb: Verb, load: &Requests, common: &RunArgs) -> Result<ExitCode, Failure> {
         common
-            .run(&self.endpoint, &self.report, async |to, pids| requests::run(verb, load, to, pids).await)
+            .run(&self.endpoint, &self.report, async |to, processes| {
+                requests::run(verb, load, to, processes).await
+            })
             .await
     }
 

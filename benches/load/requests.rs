@@ -6,7 +6,7 @@ use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::manifests::STAMP;
-use crate::measure::{Measured, Meter, Percentiles, measure_until_aborted};
+use crate::measure::{Measured, Meter, Percentiles, ServerProcess, measure_until_aborted};
 use crate::namespaces::make_namespaces;
 use crate::objects::{self, Kind, TestObject};
 use crate::pace::Pace;
@@ -101,7 +101,7 @@ pub(crate) async fn run(
     verb: Verb,
     args: &Requests,
     endpoints: &[ApiEndpoint],
-    pids: &[u32],
+    processes: &[ServerProcess],
 ) -> Result<Measured, Failure> {
     let pool = Pool::spread(endpoints, args.connections).await?;
     let namespaces = make_namespaces(&mut pool.client(0), args.namespaces).await?;
@@ -140,7 +140,7 @@ pub(crate) async fn run(
         schedule.wait_for_end().await;
         Ok(())
     };
-    let mut measured = measure_until_aborted(verb.title(args), "requests", pids, &meter, work).await?;
+    let mut measured = measure_until_aborted(verb.title(args), "requests", processes, &meter, work).await;
     schedule.bar.finish_and_clear();
 
     if args.rate.is_none() {

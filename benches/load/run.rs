@@ -5,7 +5,7 @@ use crate::clean::{self, Runs};
 use crate::failure::Failure;
 use crate::interrupt::Signals;
 use crate::local;
-use crate::measure::{Measured, used};
+use crate::measure::{Measured, ServerProcess, used};
 use crate::progress::note;
 use crate::report::{OutputArgs, Reporter, Thresholds, Verdict};
 use crate::servers::EndpointArgs;
@@ -51,7 +51,7 @@ impl RunArgs {
         &self,
         servers: &EndpointArgs,
         output: &OutputArgs,
-        load: impl AsyncFnOnce(&[ApiEndpoint], &[u32]) -> Result<Measured, Failure>,
+        load: impl AsyncFnOnce(&[ApiEndpoint], &[ServerProcess]) -> Result<Measured, Failure>,
     ) -> Result<ExitCode, Failure> {
         // The setup may take minutes, so these fail before it.
         let reporter = Reporter::prepare(output, &self.thresholds)?;
@@ -59,10 +59,11 @@ impl RunArgs {
 
         let endpoints = servers.all().await?;
         let pids = if output.pids.is_empty() { local::processes(&endpoints) } else { output.pids.clone() };
+        let processes = ServerProcess::identify_all(&pids)?;
         let urls: Vec<String> = endpoints.iter().map(|endpoint| endpoint.url().to_owned()).collect();
 
         let mut signals = Signals::listen()?;
-        let measured = signals.guard(load(&endpoints, &pids)).await;
+        let measured = signals.guard(load(&endpoints, &processes)).await;
         let verdict = measured.and_then(|measured| reporter.publish(measured, &urls));
         if self.keep {
             return verdict.map(Verdict::into);

@@ -27,7 +27,7 @@ use crate::control_plane::raise_open_files_limit;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::fanout;
-use crate::measure::{Measured, measure_until_aborted};
+use crate::measure::{Measured, ServerProcess, measure_until_aborted};
 use crate::objects::Kind;
 use crate::progress::{bar, for_each};
 use actor::{Actor, Role};
@@ -76,7 +76,7 @@ struct Cluster {
 pub(crate) async fn run(
     args: &ClusterArgs,
     endpoints: &[ApiEndpoint],
-    pids: &[u32],
+    processes: &[ServerProcess],
 ) -> Result<Measured, Failure> {
     // The setup may take minutes, so this fails before it.
     reserve_files(args.nodes)?;
@@ -103,7 +103,8 @@ pub(crate) async fn run(
             Ok(())
         })
     };
-    let mut measured = measure_until_aborted(title, "requests", pids, &cluster.recorder.meter, work).await?;
+    let mut measured =
+        measure_until_aborted(title, "requests", processes, &cluster.recorder.meter, work).await;
     cluster.recorder.report(&mut measured);
     Ok(measured)
 }

@@ -5,7 +5,7 @@ use super::rollout::Rollouts;
 use super::{Cluster, ClusterArgs, LAST_RESPONSE_WITHIN, setup};
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
-use crate::measure::{Meter, measure};
+use crate::measure::{Meter, ServerProcess, measure};
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -58,7 +58,14 @@ impl SteadyLoad<'_> {
                 sleep(Duration::from_secs(self.cluster.seconds.into())).await;
                 Ok(())
             };
-            measure(String::new(), "requests", &plane.pids(), &Meter::new(), wait).await
+            measure(
+                String::new(),
+                "requests",
+                &ServerProcess::identify_all(&plane.pids())?,
+                &Meter::new(),
+                wait,
+            )
+            .await
         };
         let all = async { try_join!(cluster.work(own_part.pod_rate(), seconds), roll_out, observe) };
         let ((), (), measured) = timeout(Duration::from_secs(seconds.into()) + LAST_RESPONSE_WITHIN, all)

@@ -13,7 +13,7 @@ use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use crate::fanout::{Fanout, Watchers};
 use crate::manifests::{self, manifest};
-use crate::measure::{Measured, Meter, measure, used};
+use crate::measure::{Measured, Meter, ServerProcess, measure, used};
 use crate::namespaces::{create_namespace, request_token};
 use crate::retry::retry;
 use futures_util::future::try_join_all;
@@ -171,7 +171,10 @@ impl Server {
     /// The cost is all CPU time, divided by the requests for single objects.
     pub(super) async fn measure_cluster(&self, args: &CompareArgs) -> Result<Sample, Failure> {
         let endpoints = self.plane.all_endpoints(&self.plane.admin_endpoint()?)?;
-        let measured = cluster::run(&args.cluster, &endpoints, &self.plane.pids()).await?.flawless()?;
+        let measured =
+            cluster::run(&args.cluster, &endpoints, &ServerProcess::identify_all(&self.plane.pids())?)
+                .await?
+                .flawless()?;
         if let Some((name, line)) = measured.facts.iter().find(|(name, _)| *name == cluster::RETRIED) {
             eprintln!("note: requests to {} that were {name}: {}", self.label, line.trim_start());
         }

@@ -8,7 +8,7 @@ use crate::args::at_least_one;
 use crate::client::Pool;
 use crate::failure::Failure;
 use crate::interrupt::interrupted;
-use crate::measure::{Measured, Meter, measure, measure_until_aborted, used};
+use crate::measure::{Measured, Meter, ServerProcess, measure, measure_until_aborted, used};
 use crate::namespaces::make_namespaces;
 use crate::progress::note;
 use crate::report::Details;
@@ -73,7 +73,11 @@ struct Phase {
 ///
 /// # Errors
 /// If the server can't be reached, or a CRD is not established in time.
-pub(crate) async fn run(args: &Crds, endpoints: &[ApiEndpoint], pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn run(
+    args: &Crds,
+    endpoints: &[ApiEndpoint],
+    processes: &[ServerProcess],
+) -> Result<Measured, Failure> {
     let definitions = match &args.from {
         Some(directory) => Definitions::read(directory)?,
         None => Definitions::Generated { mean_size: args.size },
@@ -82,7 +86,7 @@ pub(crate) async fn run(args: &Crds, endpoints: &[ApiEndpoint], pids: &[u32]) ->
     let meter = Meter::new();
     let pool = Pool::spread(endpoints, args.clients).await?;
     let phases = Phases { endpoints, pool, clients: args.clients, meter: &meter };
-    let mut report = PhaseReport { pids, meter: &meter, phases: Vec::new() };
+    let mut report = PhaseReport { processes, meter: &meter, phases: Vec::new() };
 
     // They stay open while the memory is measured.
     let mut informers = None;
@@ -91,7 +95,7 @@ pub(crate) async fn run(args: &Crds, endpoints: &[ApiEndpoint], pids: &[u32]) ->
         Ok(())
     };
     let title = format!("{} CRDs, {} clients", args.count, args.clients);
-    let mut measured = measure_until_aborted(title, "requests", pids, &meter, work).await?;
+    let mut measured = measure_until_aborted(title, "requests", processes, &meter, work).await;
 
     let plain_lists = informers.as_ref().map_or(0, Informers::plain_lists);
     let mut details = CrdDetails { phases: report.phases, plain_lists, bytes_per_crd: None };
@@ -107,7 +111,7 @@ pub(crate) async fn run(args: &Crds, endpoints: &[ApiEndpoint], pids: &[u32]) ->
         let settle = Duration::from_secs(args.settle_seconds.into());
         // A server that has ended meanwhile has no such figure.
         if timeout(settle, interrupted()).await.is_err()
-            && let Ok(Some(after)) = used(pids)
+            && let Ok(Some(after)) = used(&ServerProcess::pids(processes))
         {
             let each = after.resident.saturating_sub(resident.before) / args.count as u64;
             measured.facts.push(("memory per CRD", format!("{:.1} KB after {settle:?}", each as f64 / 1e3)));
@@ -139,7 +143,7 @@ async fn run_phases(
 
 /// A line for each phase.
 struct PhaseReport<'a> {
-    pids: &'a [u32],
+    processes: &'a [ServerProcess],
     /// That of all phases.
     meter: &'a Meter,
     phases: Vec<Phase>,
@@ -162,9 +166,7 @@ impl PhaseReport<'_> {
             result = Some(phase.await?);
             Ok(())
         };
-        // A server that has ended in an earlier phase is an incident of the whole run, and no reason to abort it.
-        let pids: Vec<u32> = self.pids.iter().copied().filter(|pid| used(&[*pid]).is_ok()).collect();
-        let measured = measure(String::new(), name, &pids, &Meter::new(), work).await?;
+        let measured = measure(String::new(), name, self.processes, &Meter::new(), work).await?;
 
         // Samples miss short peaks. The kernel does not, but only knows the highest one since the start.
         let highest = self.highest_resident();
@@ -186,7 +188,11 @@ impl PhaseReport<'_> {
 
     /// Of the processes that still run.
     fn highest_resident(&self) -> u64 {
-        self.pids.iter().filter_map(|pid| usage::memory(*pid).ok()).map(|memory| memory.peak).sum()
+        self.processes
+            .iter()
+            .filter_map(|process| usage::memory(process.pid).ok())
+            .map(|memory| memory.peak)
+            .sum()
     }
 }
 

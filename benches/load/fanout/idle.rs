@@ -6,7 +6,7 @@ use crate::args::{at_least_one, seconds};
 use crate::client::Client;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
-use crate::measure::{Measured, measure_until_aborted, used};
+use crate::measure::{Measured, ServerProcess, measure_until_aborted, used};
 use crate::objects::Kind;
 use crate::report::Details;
 use pintle_transport::ApiEndpoint;
@@ -42,7 +42,11 @@ pub(crate) struct IdleDetails {
     idle_cores: Option<f64>,
 }
 
-pub(crate) async fn idle(args: &Idle, endpoints: &[ApiEndpoint], pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn idle(
+    args: &Idle,
+    endpoints: &[ApiEndpoint],
+    processes: &[ServerProcess],
+) -> Result<Measured, Failure> {
     let shared = Shared::new(0);
     let watcher = |number: usize| {
         Watcher::new(
@@ -61,13 +65,13 @@ pub(crate) async fn idle(args: &Idle, endpoints: &[ApiEndpoint], pids: &[u32]) -
         readers = Some(open_all(&watchers, endpoints, args.connections, &since, args.encoding).await?);
 
         sleep(SETTLE).await;
-        let before = used(pids)?;
+        let before = used(&ServerProcess::pids(processes))?;
         sleep(Duration::from_secs_f64(args.seconds)).await;
-        idle_usage = before.zip(used(pids)?);
+        idle_usage = before.zip(used(&ServerProcess::pids(processes))?);
         Ok(())
     };
     let title = format!("{} idle watchers on {} connections", args.watchers, args.connections);
-    let mut measured = measure_until_aborted(title, "deliveries", pids, &shared.meter, work).await?;
+    let mut measured = measure_until_aborted(title, "deliveries", processes, &shared.meter, work).await;
 
     let grown = measured.resident.filter(|_| readers.is_some()).map(|it| it.after.saturating_sub(it.before));
     let details = IdleDetails {

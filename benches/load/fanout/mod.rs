@@ -23,7 +23,7 @@ use crate::cluster::reserve_files;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::interrupt::interrupted;
-use crate::measure::{Measured, measure_until_aborted};
+use crate::measure::{Measured, ServerProcess, measure_until_aborted};
 use crate::objects::{Kind, TestObject};
 use crate::report::Details;
 use clap::ValueEnum;
@@ -111,7 +111,7 @@ pub(crate) async fn run(
     args: &WatchArgs,
     max_p99: Option<Duration>,
     endpoints: &[ApiEndpoint],
-    pids: &[u32],
+    processes: &[ServerProcess],
 ) -> Result<Measured, Failure> {
     let load = args.fanout();
     if args.find_rate && (load.writes() == 0 || load.events_per_write() == 0.0) {
@@ -127,9 +127,9 @@ pub(crate) async fn run(
     let slow = Laggards::open(load.slow, Some(load.slow_bytes), &watch, &load, endpoints, shared).await?;
 
     let mut delivery = if args.find_rate {
-        search::run(&watchers, &load, args.max_rate, max_p99.unwrap_or(DEFAULT_MAX_P99), pids).await?
+        search::run(&watchers, &load, args.max_rate, max_p99.unwrap_or(DEFAULT_MAX_P99), processes).await?
     } else {
-        watchers.step(&load, request_timeout(), pids).await?
+        watchers.step(&load, request_timeout(), processes).await?
     };
 
     tokio::select! {
@@ -204,12 +204,21 @@ impl Watchers {
     }
 
     /// Changes the objects, and measures the delivery of their events.
-    pub(crate) async fn deliver(&self, args: &Fanout, pids: &[u32]) -> Result<Measured, Failure> {
-        Ok(self.step(args, request_timeout(), pids).await?.describe())
+    pub(crate) async fn deliver(
+        &self,
+        args: &Fanout,
+        processes: &[ServerProcess],
+    ) -> Result<Measured, Failure> {
+        Ok(self.step(args, request_timeout(), processes).await?.describe())
     }
 
     /// Writes that are later than `patience` are given up.
-    async fn step(&self, args: &Fanout, patience: Duration, pids: &[u32]) -> Result<Delivery, Failure> {
+    async fn step(
+        &self,
+        args: &Fanout,
+        patience: Duration,
+        processes: &[ServerProcess],
+    ) -> Result<Delivery, Failure> {
         let Shared { ledger, meter, broken_watches } = &*self.shared;
         meter.reset();
         broken_watches.store(0, Ordering::Relaxed);
@@ -221,7 +230,7 @@ impl Watchers {
             Ok(())
         };
         let title = format!("{}, {} changes per second", args.describe_watchers(), args.rate);
-        let measured = measure_until_aborted(title, "deliveries", pids, meter, work).await?;
+        let measured = measure_until_aborted(title, "deliveries", processes, meter, work).await;
 
         let broken_watches = broken_watches.load(Ordering::Relaxed);
         let mut details = WatchDetails { writes: tally.writes(), broken_watches, ..WatchDetails::default() };

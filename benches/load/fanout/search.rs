@@ -3,7 +3,7 @@
 
 use super::{Delivery, Fanout, Watchers};
 use crate::failure::Failure;
-use crate::measure::{Incident, Limit, Sample};
+use crate::measure::{Incident, Limit, Sample, ServerProcess};
 use crate::progress::note;
 use serde::Serialize;
 use std::fmt;
@@ -79,7 +79,7 @@ pub(super) async fn run(
     first: &Fanout,
     max_rate: f64,
     max_p99: Duration,
-    pids: &[u32],
+    processes: &[ServerProcess],
 ) -> Result<Delivery, Failure> {
     let mut course = Course::default();
     let mut bounds = Bounds::default();
@@ -89,7 +89,7 @@ pub(super) async fn run(
     loop {
         let mut outcome = Outcome::Missed;
         for _ in 0..ATTEMPTS {
-            outcome = course.add(&load, watchers.step(&load, max_p99 + PATIENCE, pids).await?, max_p99);
+            outcome = course.add(&load, watchers.step(&load, max_p99 + PATIENCE, processes).await?, max_p99);
             if outcome != Outcome::Missed {
                 break;
             }

@@ -10,7 +10,7 @@ pub(crate) use generator::Generator;
 pub(crate) use latencies::{Latencies, Percentiles};
 pub(crate) use limit::{Limit, MachineUsage};
 pub(crate) use meter::{Incident, Meter};
-pub(crate) use processes::{ProcessUsage, cpu_since, cpu_times, used};
+pub(crate) use processes::{ProcessUsage, ServerProcess, cpu_since, cpu_times, used};
 
 use crate::failure::Failure;
 use crate::interrupt::interrupted;
@@ -92,24 +92,24 @@ pub(crate) struct Sample {
 pub(crate) async fn measure(
     title: String,
     what: &'static str,
-    pids: &[u32],
+    processes: &[ServerProcess],
     meter: &Meter,
     load: impl Future<Output = Result<(), Failure>>,
 ) -> Result<Measured, Failure> {
-    let mut measured = measure_until_aborted(title, what, pids, meter, load).await?;
+    let mut measured = measure_until_aborted(title, what, processes, meter, load).await;
     measured.aborted.take().map_or(Ok(measured), Err)
 }
 
-/// The same, but after an error of the load or Ctrl-C it returns the results so far. It only fails before the load starts.
+/// The same, but after an error of the load or Ctrl-C it returns the results so far.
 pub(crate) async fn measure_until_aborted(
     title: String,
     what: &'static str,
-    pids: &[u32],
+    processes: &[ServerProcess],
     meter: &Meter,
     load: impl Future<Output = Result<(), Failure>>,
-) -> Result<Measured, Failure> {
+) -> Measured {
     let timers = Timers::start();
-    let mut sampler = Sampler::start(pids, meter, &timers)?;
+    let mut sampler = Sampler::start(processes, meter, &timers);
     let mut ticks = interval_at(sampler.started + SAMPLE_INTERVAL, SAMPLE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
@@ -125,7 +125,7 @@ pub(crate) async fn measure_until_aborted(
         }
     };
 
-    Ok(Measured { title, what, aborted, ..sampler.finish() })
+    Measured { title, what, aborted, ..sampler.finish() }
 }
 
 /// A measurement that is under way.
@@ -143,11 +143,11 @@ struct Sampler<'a> {
 }
 
 impl<'a> Sampler<'a> {
-    fn start(pids: &[u32], meter: &'a Meter, timers: &'a Timers) -> Result<Sampler<'a>, Failure> {
-        let processes: Vec<Process> = pids.iter().copied().map(Process::follow).collect::<Result<_, _>>()?;
+    fn start(processes: &[ServerProcess], meter: &'a Meter, timers: &'a Timers) -> Sampler<'a> {
+        let processes: Vec<Process> = processes.iter().map(Process::follow).collect();
         let started = Instant::now();
         let own_cpu_at_start = own_cpu();
-        Ok(Sampler {
+        Sampler {
             meter,
             timers,
             resident_at_start: processes.iter().map(|process| process.resident).sum(),
@@ -157,7 +157,7 @@ impl<'a> Sampler<'a> {
             machine_at_start: usage::machine_times(),
             own_cpu_at_start,
             last: (started, own_cpu_at_start),
-        })
+        }
     }
 
     fn sample(&mut self) {

@@ -30,13 +30,22 @@ pub(crate) struct Used {
     pub(crate) resident: u64,
 }
 
+/// A server's process and its restarts. It is identified once, before the setup, so all measurements of a run can follow it.
+#[derive(Clone, Debug)]
+pub(crate) struct ServerProcess {
+    /// The ID that it had then.
+    pub(crate) pid: u32,
+    command: Vec<String>,
+    allowed_cores: u32,
+    /// The processes that had this command line then. None of them is a restart.
+    twins: Vec<u32>,
+}
+
 /// A process during a measurement.
 #[derive(Debug)]
 pub(super) struct Process {
     usage: ProcessUsage,
-    command: Vec<String>,
-    /// The processes that had this command line at the start. None of them is a restart.
-    twins: Vec<u32>,
+    server: ServerProcess,
     state: State,
     /// Since the start of the measurement.
     pub(super) cpu: Duration,
@@ -54,30 +63,54 @@ enum State {
     Ended,
 }
 
+impl ServerProcess {
+    /// Fails if one of the processes does not exist.
+    pub(crate) fn identify_all(pids: &[u32]) -> Result<Vec<ServerProcess>, Failure> {
+        let identify = |pid| {
+            let command = usage::command_line(pid)?;
+            let twins = Vec::from_iter(usage::pids().filter(|pid| has_command(*pid, &command)));
+            Ok(ServerProcess { pid, command, allowed_cores: usage::allowed_cores(pid)?, twins })
+        };
+        pids.iter().map(|&pid| identify(pid).map_err(|error| unreadable(pid, &error))).collect()
+    }
+
+    /// The IDs that the processes had when they were identified.
+    pub(crate) fn pids(processes: &[ServerProcess]) -> Vec<u32> {
+        processes.iter().map(|process| process.pid).collect()
+    }
+
+    /// The ID of the process or of its restart; `None` while it is down.
+    fn current_pid(&self) -> Option<u32> {
+        let restarts = usage::pids().filter(|pid| !self.twins.contains(pid));
+        std::iter::once(self.pid).chain(restarts).find(|pid| has_command(*pid, &self.command))
+    }
+}
+
 impl Process {
-    pub(super) fn follow(pid: u32) -> Result<Process, Failure> {
-        let read = || Ok((usage::command_line(pid)?, usage::allowed_cores(pid)?, Used::of(pid)?));
-        let (command, allowed_cores, Used { cpu, resident }) =
-            read().map_err(|error| unreadable(pid, &error))?;
+    pub(super) fn follow(server: &ServerProcess) -> Process {
+        let running = server.current_pid().and_then(|pid| Some((pid, Used::of(pid).ok()?)));
+        let (pid, state, resident) = match running {
+            Some((pid, Used { cpu, resident })) => {
+                (pid, State::Alive { pid, cpu, is_paused: false }, resident)
+            }
+            None => (server.pid, State::Ended, 0),
+        };
 
         let usage = ProcessUsage {
-            name: name(&command),
+            name: name(&server.command),
             pid,
             cores: 0.0,
-            allowed_cores,
+            allowed_cores: server.allowed_cores,
             peak_resident_bytes: resident,
         };
-        let state = State::Alive { pid, cpu, is_paused: false };
-        let twins = Vec::from_iter(usage::pids().filter(|pid| has_command(*pid, &command)));
-        Ok(Process { usage, command, twins, state, cpu: Duration::ZERO, resident })
+        Process { usage, server: server.clone(), state, cpu: Duration::ZERO, resident }
     }
 
     /// Returns the CPU time since the last sample, and the current memory.
     pub(super) fn sample(&mut self, meter: &Meter) -> Used {
         let incident = |what: &str| meter.incident(format!("{} {what}", self.usage.name));
         if let State::Ended = self.state
-            && let Some(pid) =
-                usage::pids().find(|pid| !self.twins.contains(pid) && has_command(*pid, &self.command))
+            && let Some(pid) = self.server.current_pid()
         {
             incident("restarted");
             self.state = State::Alive { pid, cpu: Duration::ZERO, is_paused: false };
@@ -86,7 +119,7 @@ impl Process {
         let mut used = Used::default();
         if let State::Alive { pid, cpu, is_paused: was_paused } = self.state {
             self.state = match (Used::of(pid), usage::is_paused(pid)) {
-                (Ok(now), Ok(is_paused)) if has_command(pid, &self.command) => {
+                (Ok(now), Ok(is_paused)) if has_command(pid, &self.server.command) => {
                     if is_paused != was_paused {
                         incident(if is_paused { "paused" } else { "resumed" });
                     }
@@ -175,7 +208,7 @@ mod tests {
         let command = ["sleep".to_owned(), "987.654".to_owned()];
         eventually!(children.iter().all(|child| has_command(child.id(), &command))).await;
         let meter = Meter::new();
-        let mut process = Process::follow(children[0].id()).unwrap();
+        let mut process = Process::follow(&ServerProcess::identify_all(&[children[0].id()]).unwrap()[0]);
 
         for child in &mut children {
             child.kill().unwrap();
@@ -185,5 +218,24 @@ mod tests {
         }
         let incidents = Vec::from_iter(meter.incidents(meter.started).into_iter().map(|it| it.what));
         assert_eq!(incidents, ["sleep ended"]);
+    }
+
+    #[tokio::test]
+    async fn later_measurement_follows_a_process_that_was_killed_before_it() {
+        let command = ["sleep".to_owned(), "876.543".to_owned()];
+        let start = || Command::new(&command[0]).arg(&command[1]).spawn().unwrap();
+        let mut first = start();
+        eventually!(has_command(first.id(), &command)).await;
+        let servers = ServerProcess::identify_all(&[first.id()]).unwrap();
+        first.kill().unwrap();
+        first.wait().unwrap();
+        assert!(matches!(Process::follow(&servers[0]).state, State::Ended));
+
+        let mut second = start();
+        eventually!(has_command(second.id(), &command)).await;
+        let followed = Process::follow(&servers[0]);
+        second.kill().unwrap();
+        second.wait().unwrap();
+        assert!(matches!(followed.state, State::Alive { pid, .. } if pid == second.id()));
     }
 }
