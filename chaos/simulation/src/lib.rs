@@ -16,6 +16,9 @@
 //! - `crates/storage/raftstore/tests` finds a log whose end is not written again when it is opened, a snapshot that
 //!   counts before it is installed, and a full disk that is mistaken for a damaged state.
 
+// An optimized build proves again that the request futures of the API server are `Send`, which exceeds the default limit.
+#![recursion_limit = "256"]
+
 mod agreement;
 mod checks;
 mod clients;

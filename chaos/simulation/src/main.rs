@@ -1,5 +1,7 @@
 //! `cargo simulate`: runs one seed after the other until one has violations or the time is over.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+// As in the library: the optimized build needs it.
+#![recursion_limit = "256"]
 
 mod coverage;
 mod soak_command;
