@@ -64,10 +64,7 @@ impl Cluster {
         nodes: usize,
     ) -> Result<Cluster, Failure> {
         let directory = directory.join(kind.to_string());
-        if directory.exists() {
-            fs::remove_dir_all(&directory)?;
-        }
-        fs::create_dir_all(&directory)?;
+        fs::create_dir(&directory)?;
 
         let (program, flags) = match kind {
             Kind::Etcd => (Program::Upstream(programs.etcd.clone()), ETCD_FLAGS.map(String::from).to_vec()),

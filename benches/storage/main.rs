@@ -87,7 +87,7 @@ struct Args {
     /// Additional flag for `pintle storage`
     #[arg(long, value_name = "FLAG", allow_hyphen_values = true)]
     pintle_flag: Vec<String>,
-    /// Parent of the data directories, on the disk to measure; removed afterwards
+    /// Directory on the disk to measure, in which a temporary directory is created; by default $TMPDIR
     #[arg(long = "folder", value_name = "DIR")]
     directory: Option<PathBuf>,
 }
@@ -106,8 +106,10 @@ async fn main() -> ExitCode {
 
 async fn run(args: &Args) -> Result<(), Failure> {
     let programs = programs(args)?;
-    let directory =
-        args.directory.clone().unwrap_or_else(|| std::env::temp_dir().join("pintle-storage-bench"));
+    let parent = args.directory.clone().unwrap_or_else(std::env::temp_dir);
+    std::fs::create_dir_all(&parent)?;
+    // The benchmark removes only this directory. After a failure the directory stays, because it has the logs of the members.
+    let directory = tempfile::TempDir::with_prefix_in("pintle-storage-bench-", parent)?.keep();
     let is_wanted = |name: &str| args.rows.is_empty() || args.rows.iter().any(|row| row == name);
     let rows: Vec<Row> = ROWS.into_iter().filter(|row| is_wanted(row.name)).collect();
     let bench = Bench { args, programs, directory: &directory };

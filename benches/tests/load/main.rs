@@ -4,6 +4,7 @@
 mod expensive;
 mod faults;
 mod soak;
+mod storage_bench;
 mod verdicts;
 
 use pintle_meta::value::parse;
