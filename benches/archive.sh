@@ -30,7 +30,7 @@ pintle ctl archive run archive --listen-metrics-urls http://127.0.0.1:23810 &>ar
 archiver=$!
 retry is_archived 1
 
-start_apiserver --archive-url archive --archive-key-file archive.key
+start_apiserver 16443 --archive-url archive --archive-key-file archive.key
 apiserver=$!
 
 # The number of Pods only changes the time of the setup, not the rate of writes.

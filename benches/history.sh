@@ -14,17 +14,13 @@ set -euo pipefail
 members=()
 retentions=(0 0 24h)
 for number in 0 1 2; do
-    client=http://127.0.0.1:2379$number peer=http://127.0.0.1:2380$number
-    pintle storage --name "m$number" --data-dir "m$number" --history-retention "${retentions[number]}" \
-        --listen-client-urls "$client" --advertise-client-urls "$client" \
-        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
-        --initial-cluster m0=http://127.0.0.1:23800,m1=http://127.0.0.1:23801,m2=http://127.0.0.1:23802 &>"m$number.log" &
+    start_member "$number" --history-retention "${retentions[number]}"
     members+=($!)
 done
 retry pintle ctl endpoint health --cluster
 pintle ctl move-leader "$(pintle ctl member list | grep m0 | cut -d, -f1)" >/dev/null
 
-start_apiserver --etcd-compaction-interval 5m
+start_apiserver 16443 --etcd-compaction-interval 5m
 apiserver=$!
 
 bytes() { du -sB1 "$1" 2>/dev/null | cut -f1; }

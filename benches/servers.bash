@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What archive.sh and history.sh share: a temporary directory, and an API server.
+# What the scripts of this directory share: a temporary directory, storage members and API servers.
 
 PATH=$(realpath "${1:?usage: $0 DIRECTORY_WITH_PINTLE_AND_PINTLE_LOAD}"):$PATH
 directory=$(mktemp -d)
@@ -28,12 +28,28 @@ clusters: [{name: a, cluster: {server: 'https://127.0.0.1:16443', insecure-skip-
 users: [{name: a, user: {token: '$token'}}]
 END
 
-# Takes further flags, and returns when the server is ready.
+storage_program=(pintle storage)
+apiserver_program=(pintle apiserver)
+
+# Starts the member 0, 1 or 2 of a cluster of three.
+#
+#     start_member NUMBER [FLAG...]
+start_member() {
+    local client=http://127.0.0.1:2379$1 peer=http://127.0.0.1:2380$1
+    "${storage_program[@]}" --name "m$1" --data-dir "m$1" "${@:2}" \
+        --listen-client-urls "$client" --advertise-client-urls "$client" \
+        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
+        --initial-cluster m0=http://127.0.0.1:23800,m1=http://127.0.0.1:23801,m2=http://127.0.0.1:23802 &>>"m$1.log" &
+}
+
+# Returns when the server is ready. The kubeconfig names the port 16443.
+#
+#     start_apiserver PORT [FLAG...]
 start_apiserver() {
-    pintle apiserver --etcd-servers $ETCDCTL_ENDPOINTS "$@" \
-        --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --secure-port 16443 --endpoint-reconciler-type none \
+    "${apiserver_program[@]}" --etcd-servers "$ETCDCTL_ENDPOINTS" "${@:2}" \
+        --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --secure-port "$1" --endpoint-reconciler-type none \
         --cert-dir certificates --token-auth-file tokens.csv --authorization-mode Node,RBAC \
         --service-account-issuer https://kubernetes.default.svc --service-account-key-file accounts.key \
-        --service-account-signing-key-file accounts.key &>apiserver.log &
-    retry curl -skf -H "Authorization: Bearer $token" https://127.0.0.1:16443/readyz
+        --service-account-signing-key-file accounts.key &>"apiserver-$1.log" &
+    retry curl -skf -H "Authorization: Bearer $token" "https://127.0.0.1:$1/readyz"
 }
