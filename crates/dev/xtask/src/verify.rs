@@ -1,8 +1,8 @@
 //! `cargo verify`: the checks of CI, except `.ci/lint` and `.ci/manual`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > tests > other tests > shape  > cluster > chaos > soak > benchmarks > instructions
-//!                                     in the background: model > simulate               > wire > rustdoc
+//! format > features > lint and build > catalog > tests > other tests > cluster > chaos > soak > benchmarks > instructions
+//!                                     in the background: model > simulate      > wire > rustdoc
 //! ```
 //!
 //! Tests of real processes often wait for timers. The stages that no clock affects use the cores meanwhile.
@@ -78,10 +78,6 @@ fn further_builds(stages: &mut Stages) -> Outcome {
 fn other_tests(stages: &mut Stages, args: &Args) -> Outcome {
     stages
         .run("other tests", TEST_ADVICE, || program::run(linting(&mut cargo(&["tests", "--second-tier"]))))?;
-    // `cargo xtask long` also has the other shapes.
-    stages.run("shape", "run the failed test alone: `PINTLE_TEST_SHAPE=etcd cargo tests NAME`", || {
-        program::run(linting(&mut cargo(&["tests", "--shape", "etcd"])))
-    })?;
     if args.cluster {
         stages.run("cluster", "run `cargo cluster`", cluster)?;
     }
