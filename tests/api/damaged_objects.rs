@@ -274,9 +274,7 @@ async fn start_with_running_pods(storage: &Plan) -> Apiserver {
     for name in ["a", "b", "c", "d"] {
         put(storage, name, stored(&parts_of_pod(name, "Running"))).await;
     }
-    let server = Apiserver::start(&[&storage.etcd_servers(), "--authorization-mode=Node,RBAC"]);
-    server.until("/readyz", 200).await;
-    server
+    Apiserver::ready(&[&storage.etcd_servers(), "--authorization-mode=Node,RBAC"]).await
 }
 
 async fn put(storage: &Plan, name: &str, value: Vec<u8>) {

@@ -10,8 +10,7 @@ const FAULTS: &str = "/debug/faults";
 const OBJECT: &str = "/api/v1/namespaces/default/configmaps/a";
 
 async fn start(setting: &str) -> Cluster {
-    let server = Apiserver::start_with_env(&[MEMORY], &[("PINTLE_FAULTS", setting)]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::ready_with_env(&[MEMORY], &[("PINTLE_FAULTS", setting)]).await;
     server.until_logged("injects API faults", 1).await;
     Cluster { client: server.connect(Protocol::H2).await, server }
 }

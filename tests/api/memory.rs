@@ -26,10 +26,14 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 async fn start() -> Apiserver {
+    start_with_limit(1).await
+}
+
+async fn start_with_limit(bytes: usize) -> Apiserver {
     let directory = Directory::new();
     let tokens = directory.write_flag("--token-auth-file", "tokens.csv", TOKENS);
-    let server =
-        Apiserver::in_memory(&["--authorization-mode=AlwaysAllow", "--memory-limit-bytes=1", &tokens]).await;
+    let limit = format!("--memory-limit-bytes={bytes}");
+    let server = Apiserver::in_memory(&["--authorization-mode=AlwaysAllow", &limit, &tokens]).await;
 
     // Until the FlowSchemas are in effect, the administrator and the two users may share a flow.
     let schema = server.until("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/global-default", 200).await;
@@ -193,7 +197,9 @@ async fn writes_that_together_need_several_budgets_all_succeed() {
 
 #[tokio::test]
 async fn many_readers_of_one_large_document_are_all_served() {
-    let server = start().await;
+    // This limit also leaves a budget of about 16 MiB. But the process stays well below the limit, so the server keeps
+    // the connection of a reader that a starved machine has paused.
+    let server = start_with_limit(56 << 20).await;
     let expected = get(&server, HEAVY, "/openapi/v3/api/v1").await.body;
     assert!(expected.len() > 500_000);
 

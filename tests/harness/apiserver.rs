@@ -14,6 +14,7 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 /// Time limit for the start, and for a server that is expected to exit.
@@ -39,14 +40,26 @@ pub struct Apiserver {
 
 impl Apiserver {
     /// Starts a server with these flags besides the default ones, and waits until it listens. It may not be
-    /// ready yet.
+    /// ready yet. This blocks the thread, so futures that run beside others use [`ready`](Self::ready).
     pub fn start(flags: &[&str]) -> Apiserver {
         Apiserver::start_program(binary::pintle(), flags)
     }
 
     /// Like `start`, and waits until the server is ready.
     pub async fn ready(flags: &[&str]) -> Apiserver {
-        let server = Apiserver::start(flags);
+        Apiserver::ready_with_env(flags, &[]).await
+    }
+
+    /// Like `ready`, with these environment variables.
+    pub async fn ready_with_env(flags: &[&str], env: &[(&str, &str)]) -> Apiserver {
+        let flags: Vec<String> = flags.iter().map(|&flag| flag.to_owned()).collect();
+        let env: Vec<_> = env.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
+
+        // The thread of the test may be in a TLS handshake with another server, which waits only ten seconds for it.
+        let start = move || {
+            Apiserver::spawn(binary::pintle(), &Vec::from_iter(flags.iter().map(String::as_str)), env)
+        };
+        let server = spawn_blocking(start).await.unwrap();
         server.until("/readyz", 200).await;
         server
     }
@@ -58,18 +71,13 @@ impl Apiserver {
 
     /// Like `start`, with this program, which may be an earlier release.
     pub fn start_program(program: &Path, flags: &[&str]) -> Apiserver {
-        Apiserver::spawn(program, flags, &[])
+        Apiserver::spawn(program, flags, Vec::new())
     }
 
-    /// Like `start`, with these environment variables.
-    pub fn start_with_env(flags: &[&str], env: &[(&str, &str)]) -> Apiserver {
-        Apiserver::spawn(binary::pintle(), flags, env)
-    }
-
-    fn spawn(program: &Path, flags: &[&str], env: &[(&str, &str)]) -> Apiserver {
+    fn spawn(program: &Path, flags: &[&str], env: Vec<(String, String)>) -> Apiserver {
         let directory = Directory::new();
         let mut command = command(program, &directory, flags);
-        command.envs(env.iter().copied());
+        command.envs(env);
 
         let process = Process::spawn(command, directory.path().join("log"));
         let mut server = Apiserver { process, directory, address: ([127, 0, 0, 1], 0).into() };

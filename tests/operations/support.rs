@@ -5,7 +5,7 @@ use pintle_storage::{KeyRange, KeyValue, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, ctl};
 use pintle_tests::program::{self, ProgramOutput};
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, Reply, request};
+use pintle_tests::{Connection, Directory, Protocol, Reply, request};
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::net::SocketAddr;
@@ -46,13 +46,6 @@ pub(crate) async fn restore_members(backup: &Path, plan: &Plan, directory: &Dire
 
     plan.healthy().await;
     members
-}
-
-/// Starts an API server, and waits until it is ready.
-pub(crate) async fn start_apiserver(flags: &[&str]) -> Apiserver {
-    let server = Apiserver::start(flags);
-    server.until("/readyz", 200).await;
-    server
 }
 
 /// Transaction that puts one key.

@@ -171,8 +171,6 @@ async fn unread_request_body_does_not_truncate_the_response() {
 
 #[tokio::test]
 async fn request_whose_body_never_arrives_returns_504() {
-    // Starting a server blocks this thread, and `--request-timeout` also limits a TLS handshake. So all
-    // servers start before the first connection is opened.
     let impatient = Apiserver::ready(&[MEMORY, "--request-timeout=1s"]).await;
     let patient = Apiserver::ready(&[MEMORY, "--request-timeout=1h"]).await;
     let default = Apiserver::ready(&[MEMORY]).await;

@@ -79,8 +79,7 @@ async fn many_events_expire_under_load() {
     let ttl = if is_long_run() { "--event-ttl=20s" } else { "--event-ttl=5s" };
     let directory = Directory::new();
     let storage = format!("--embedded-storage={}", directory.path().display());
-    let server = Arc::new(Apiserver::start(&[&storage, ttl]));
-    server.until("/readyz", 200).await;
+    let server = Arc::new(Apiserver::ready(&[&storage, ttl]).await);
 
     let next = Arc::new(AtomicUsize::new(0));
     let mut clients = JoinSet::new();

@@ -91,8 +91,8 @@ async fn https_proxy_of_the_environment_resolves_the_name_of_a_webhook() {
     let proxy = Program::script("node", "proxy.mjs", &[], &directory).await;
 
     let proxy_url = format!("user:p%40ss@127.0.0.1:{}", proxy.port);
-    let server = Apiserver::start_with_env(&[MEMORY], &[("HTTPS_PROXY", &proxy_url), ("NO_PROXY", ".svc")]);
-    server.until("/readyz", 200).await;
+    let server =
+        Apiserver::ready_with_env(&[MEMORY], &[("HTTPS_PROXY", &proxy_url), ("NO_PROXY", ".svc")]).await;
     let mut cluster = Cluster { client: server.connect(pintle_tests::Protocol::H2).await, server };
 
     let url = format!("https://webhook.local:{}/a", webhook.port);

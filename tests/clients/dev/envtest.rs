@@ -61,11 +61,11 @@ async fn other_servers_are_never_replaced() {
 
 #[tokio::test]
 async fn variable_turns_the_controllers_on_unless_the_flag_is_set() {
-    let server = Apiserver::start_with_env(&[MEMORY], &[("PINTLE_CONTROLLERS", "true")]);
+    let server = Apiserver::ready_with_env(&[MEMORY], &[("PINTLE_CONTROLLERS", "true")]).await;
     server.until("/api/v1/namespaces/default/serviceaccounts/default", 200).await;
 
     let server =
-        Apiserver::start_with_env(&[MEMORY, "--controllers=false"], &[("PINTLE_CONTROLLERS", "true")]);
+        Apiserver::ready_with_env(&[MEMORY, "--controllers=false"], &[("PINTLE_CONTROLLERS", "true")]).await;
     let flags = server.until("/flagz", 200).await;
     flags.assert_contains(200, "\ncontrollers=false\n");
 

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
 
-/// Time limit for a download.
-const FETCH_MAX: Duration = Duration::from_secs(300);
+/// Time limit for a download. `pip install` needs minutes while it shares two cores with the other tests.
+const FETCH_MAX: Duration = Duration::from_secs(900);
 /// Time limit for the run of a client.
 const WALK_MAX: Duration = Duration::from_secs(120);
 

@@ -244,8 +244,7 @@ async fn clock_that_differs_selects_nothing_for_an_undo() {
     archive.until(1).await;
 
     let variables: Vec<_> = faked.variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    let server = Apiserver::start_with_env(&[&members.plan.etcd_servers()], &variables);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::ready_with_env(&[&members.plan.etcd_servers()], &variables).await;
 
     let changes = "/debug/history?namespace=default&objects=true";
     server.get(&format!("{changes}&since=0")).await.assert_contains(400, "the clock of member");

@@ -1,7 +1,7 @@
 //! Directory of embedded storage: one server at a time, whose etcd API others may use.
 
 use super::{config_map, resource_version};
-use crate::support::{CONFIG_MAPS, run, start_apiserver};
+use crate::support::{CONFIG_MAPS, run};
 use pintle_testkit::eventually;
 use pintle_tests::member::ctl;
 use pintle_tests::{Apiserver, Directory, pintle};
@@ -26,7 +26,7 @@ async fn server_exits_when_its_storage_directory_is_in_use() {
     first.stop().await;
 
     // After the stop, the directory can be used again.
-    let next = start_apiserver(&[&flag]).await;
+    let next = Apiserver::ready(&[&flag]).await;
     assert_eq!(next.get(&format!("{CONFIG_MAPS}/one")).await.status, 200);
     next.stop().await;
 }
@@ -40,7 +40,7 @@ async fn etcd_socket_is_private_and_serves_the_same_objects() {
     let data = directory.path().join("data");
     let storage = format!("--embedded-storage={}", data.display());
     let owner =
-        start_apiserver(&[&storage, "--embedded-storage-listen-client-urls=http://127.0.0.1:0"]).await;
+        Apiserver::ready(&[&storage, "--embedded-storage-listen-client-urls=http://127.0.0.1:0"]).await;
 
     let mode = |path: &std::path::Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!((mode(&data), mode(&data.join("etcd.sock"))), (0o700, 0o600));
@@ -48,7 +48,7 @@ async fn etcd_socket_is_private_and_serves_the_same_objects() {
 
     // A second API server, as with any etcd.
     let servers = format!("--etcd-servers=unix://{}", data.join("etcd.sock").display());
-    let guest = start_apiserver(&[&servers]).await;
+    let guest = Apiserver::ready(&[&servers]).await;
     let read = guest.get(&format!("{CONFIG_MAPS}/one")).await;
     assert_eq!((read.status, resource_version(read.text())), (200, written));
 
@@ -64,7 +64,7 @@ async fn etcd_socket_serves_health_probes() {
 
     let directory = Directory::new();
     let data = directory.path().join("data");
-    let owner = start_apiserver(&[&format!("--embedded-storage={}", data.display())]).await;
+    let owner = Apiserver::ready(&[&format!("--embedded-storage={}", data.display())]).await;
 
     for (path, status, text) in [
         ("/health", "200 OK", r#"{"health":"true","reason":""}"#),
@@ -90,7 +90,7 @@ async fn etcd_socket_serves_health_probes() {
 async fn embedded_storage_is_the_whole_cluster_for_ctl() {
     let directory = Directory::new();
     let data = directory.path().join("data");
-    let owner = start_apiserver(&[&format!("--embedded-storage={}", data.display())]).await;
+    let owner = Apiserver::ready(&[&format!("--embedded-storage={}", data.display())]).await;
 
     let socket = format!("unix://{}", data.join("etcd.sock").display());
     run(pintle(), &["ctl", "--endpoints", &socket, "defrag", "--cluster"]).await.assert_success();
@@ -105,7 +105,7 @@ async fn embedded_storage_rejects_member_add() {
     let directory = Directory::new();
     let data = directory.path().join("data");
     let storage = format!("--embedded-storage={}", data.display());
-    let owner = start_apiserver(&[&storage, "--embedded-storage-state-cache-bytes=16777216"]).await;
+    let owner = Apiserver::ready(&[&storage, "--embedded-storage-state-cache-bytes=16777216"]).await;
 
     let socket = format!("unix://{}", data.join("etcd.sock").display());
     let add = ["ctl", "--endpoints", &socket, "member", "add", "b", "--peer-urls", "http://127.0.0.1:1"];
@@ -125,7 +125,7 @@ async fn server_whose_directory_is_deleted_is_unready_and_gives_a_backup() {
     let data = directory.path().join("data");
     let backup = directory.path().join("backup");
     let flag = format!("--embedded-storage={}", data.display());
-    let server = start_apiserver(&[&flag]).await;
+    let server = Apiserver::ready(&[&flag]).await;
     assert_eq!(server.post(CONFIG_MAPS, config_map("one")).await.status, 201);
 
     // The directory is moved first, so that the server can't add to it during the deletion.
@@ -144,6 +144,6 @@ async fn server_whose_directory_is_deleted_is_unready_and_gives_a_backup() {
     ctl(&["snapshot", "restore", backup.to_str().unwrap(), "--data-dir", data.to_str().unwrap()])
         .await
         .assert_success();
-    let restored = start_apiserver(&[&flag]).await;
+    let restored = Apiserver::ready(&[&flag]).await;
     assert_eq!(restored.get(&format!("{CONFIG_MAPS}/one")).await.status, 200);
 }

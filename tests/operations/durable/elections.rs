@@ -1,12 +1,12 @@
 //! Storage elects a new leader while clients use the API: requests wait for it.
 
 use super::config_map;
-use crate::support::{CONFIG_MAPS, start_apiserver};
+use crate::support::CONFIG_MAPS;
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{Connection, Directory, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,7 +29,7 @@ async fn requests_wait_for_elections() {
     let mut members: Vec<Option<Process>> =
         (0..MEMBERS).map(|index| Some(plan.start(index, &data_dir(index)))).collect();
     plan.healthy().await;
-    let server = start_apiserver(&[&format!("--etcd-servers={}", plan.clients.join(","))]).await;
+    let server = Apiserver::ready(&[&format!("--etcd-servers={}", plan.clients.join(","))]).await;
 
     let elections = if pintle_skip::is_long_run() { 4 } else { 2 };
     for kill in [false, true] {

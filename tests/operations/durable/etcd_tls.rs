@@ -2,8 +2,8 @@
 //! server, which behaves differently from its plain listener.
 
 use super::{config_map, resource_version};
-use crate::support::{CONFIG_MAPS, start_apiserver};
-use pintle_tests::{Directory, Etcd, issue};
+use crate::support::CONFIG_MAPS;
+use pintle_tests::{Apiserver, Directory, Etcd, issue};
 
 #[tokio::test]
 async fn api_server_serves_from_etcd_with_mutual_tls() {
@@ -19,12 +19,12 @@ async fn api_server_serves_from_etcd_with_mutual_tls() {
     let certificate = file("certfile", "client.crt");
     let key = file("keyfile", "client.key");
 
-    let first = start_apiserver(&[&format!("--etcd-servers={}", etcd.url()), &ca, &certificate, &key]).await;
+    let first = Apiserver::ready(&[&format!("--etcd-servers={}", etcd.url()), &ca, &certificate, &key]).await;
     let written = resource_version(first.post(CONFIG_MAPS, config_map("before")).await.text());
 
     // As in kube-apiserver, the scheme is optional.
     let servers = format!("--etcd-servers={}", etcd.url().trim_start_matches("https://"));
-    let second = start_apiserver(&[&servers, &ca, &certificate, &key]).await;
+    let second = Apiserver::ready(&[&servers, &ca, &certificate, &key]).await;
     assert_eq!(first.post(CONFIG_MAPS, config_map("after")).await.status, 201);
 
     let list = second.get(CONFIG_MAPS).await;

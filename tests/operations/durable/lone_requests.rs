@@ -58,8 +58,7 @@ async fn lone_requests_need_few_messages_and_wake_ups() {
     for limit in LIMITS {
         let on_leader = format!("--etcd-servers={}", plan.clients[leader(&plan).await]);
         let endpoints = if limit.is_on_leader { on_leader } else { plan.etcd_servers() };
-        let server = Apiserver::start_with_env(&[&endpoints], &[("TOKIO_WORKER_THREADS", "2")]);
-        server.until("/readyz", 200).await;
+        let server = Apiserver::ready_with_env(&[&endpoints], &[("TOKIO_WORKER_THREADS", "2")]).await;
 
         let name = limit.method.to_lowercase();
         server.create(CONFIG_MAPS, &config_map(&name)).await;

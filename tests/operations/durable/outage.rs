@@ -1,7 +1,7 @@
 //! Storage outages: the API server keeps running, reports that it is not ready, and recovers by itself.
 
 use super::{config_map, resource_version};
-use crate::support::{CONFIG_MAPS, start_apiserver};
+use crate::support::CONFIG_MAPS;
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, Etcd};
 
@@ -42,7 +42,7 @@ async fn retries_without_a_leader_are_not_logged() {
     let plan = Plan::new(2, "outage");
     let _first = plan.start(0, &directory.path().join("first"));
     let second = plan.start(1, &directory.path().join("second"));
-    let server = start_apiserver(&[&format!("--etcd-servers={}", plan.clients[0])]).await;
+    let server = Apiserver::ready(&[&format!("--etcd-servers={}", plan.clients[0])]).await;
 
     drop(second);
     server.until_logged("etcd watch stream", 100).await;

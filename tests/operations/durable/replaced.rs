@@ -1,7 +1,7 @@
 //! Storage that is restored or replaced under a running API server.
 
 use super::{config_map, resource_version};
-use crate::support::{CONFIG_MAPS, put, start_apiserver};
+use crate::support::{CONFIG_MAPS, put};
 use futures_util::future::try_join_all;
 use pintle_storage::Storage;
 use pintle_testkit::process::Process;
@@ -86,7 +86,7 @@ async fn restart_does_not_wait_for_a_slow_client() {
     let directory = Directory::new();
     let (plan, member) = start_single(&directory).await;
     let server =
-        start_apiserver(&[&format!("--etcd-servers={}", plan.clients[0]), "--request-timeout=1h"]).await;
+        Apiserver::ready(&[&format!("--etcd-servers={}", plan.clients[0]), "--request-timeout=1h"]).await;
 
     let mut upload = server.tls("http/1.1").await;
     let head = format!(
@@ -158,7 +158,7 @@ async fn assert_restarts(server: &Apiserver, divergence: &str, lost: u64) {
 }
 
 async fn start_server(endpoints: &[String]) -> Apiserver {
-    start_apiserver(&[&format!("--etcd-servers={}", endpoints.join(","))]).await
+    Apiserver::ready(&[&format!("--etcd-servers={}", endpoints.join(","))]).await
 }
 
 async fn start_member(plan: &Plan, directory: &Directory) -> Process {

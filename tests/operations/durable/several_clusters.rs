@@ -70,8 +70,7 @@ async fn server_is_ready_without_the_cluster_of_a_custom_resource() {
     let second = Plan::new(1, "second");
     let flag = format!("--etcd-servers-overrides=example.com/tabs#{}", second.clients[0]);
 
-    let server = Apiserver::start(&["--embedded-storage=memory", &flag]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::ready(&["--embedded-storage=memory", &flag]).await;
 
     let member = second.start(0, &directory.path().join("second"));
     server.until("/readyz/etcd-override-readiness-0", 200).await;

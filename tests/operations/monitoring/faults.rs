@@ -27,6 +27,9 @@ const FLOOD_LATENCY: Duration = Duration::from_secs(3);
 const FLOOD_MAX: usize = 512;
 /// Time after which a client gives up on frozen storage.
 const CLIENT_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time limit for the wait until no alert is active. The other tests can keep two cores full for most of this time, and
+/// the round trips between the members are then really slow.
+const QUIET_WAIT_MAX: Duration = Duration::from_secs(30 * 60);
 
 const NAMESPACE: &str = "/api/v1/namespaces/default";
 const OBJECT: &str = r#"{"metadata": {"generateName": "a-"}}"#;
@@ -90,7 +93,7 @@ async fn busy_cluster_raises_none(cluster: &Cluster, prometheus: &Prometheus) {
         }
     };
 
-    eventually!({
+    eventually!(within = QUIET_WAIT_MAX, {
         join_all(connections.iter_mut().map(&work)).await;
 
         // The rules have had rates for longer than the alerts on them wait.

@@ -3,8 +3,11 @@
 
 use super::{V1, V2, add_webhook, tab};
 use crate::fixtures::{CONFIG_MAPS, CRDS};
+use futures_util::future::join_all;
 use pintle_meta::Object;
-use pintle_tests::{Apiserver, Cluster, MEMORY, Protocol, Reply, TOKEN, WebhookServer, request};
+use pintle_tests::{
+    Apiserver, Cluster, MEMORY, Protocol, Reply, TOKEN, WebhookServer, request, wait_for_turn,
+};
 use serde_json::json;
 
 const JSON: &str = "application/json";
@@ -38,8 +41,7 @@ fn long_text() -> String {
 }
 
 async fn start() -> (Cluster, WebhookServer) {
-    let server = Apiserver::start_with_env(&[MEMORY], &[("PINTLE_FAULTS", "none")]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::ready_with_env(&[MEMORY], &[("PINTLE_FAULTS", "none")]).await;
     server.until("/api/v1/namespaces/default", 200).await;
     let (mut cluster, webhook) =
         add_webhook(Cluster { client: server.connect(Protocol::H2).await, server }).await;
@@ -68,6 +70,12 @@ async fn send(cluster: &mut Cluster, case: &Case, query: &str, failures: &str) -
     ];
     let path = format!("{}{separator}{query}", case.path);
     cluster.client.send(request(case.method, &path, &headers, case.body.clone())).await.unwrap()
+}
+
+/// Each case has its own server.
+async fn fail_reservations_of(cases: impl IntoIterator<Item = Case>) {
+    wait_for_turn();
+    join_all(cases.into_iter().map(fail_each_reservation)).await;
 }
 
 async fn fail_each_reservation(case: Case) {
@@ -107,7 +115,7 @@ async fn reads_succeed_or_get_429() {
         read(format!("{CONFIG_MAPS}/one"), "application/yaml"),
         read("/openapi/v3/apis/example.com/v2".to_owned(), JSON),
     ];
-    futures_util::future::join_all(cases.map(fail_each_reservation)).await;
+    fail_reservations_of(cases).await;
 }
 
 #[tokio::test]
@@ -121,7 +129,7 @@ async fn writes_succeed_or_get_429_and_change_nothing() {
         write("PATCH", format!("{CRDS}/tabs.example.com?dryRun=All"), MERGE, r#"{"spec":{}}"#.to_owned()),
         write("DELETE", one, JSON, "{}".to_owned()),
     ];
-    futures_util::future::join_all(cases.map(fail_each_reservation)).await;
+    fail_reservations_of(cases).await;
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use super::timeline::{run_commands, select, send_as, until_finds_the_time_of_a_r
 use super::{Browser, CONFIG_MAPS, click, fill, find, send, shows, tabs};
 use futures_util::future::join_all;
 use pintle_testkit::eventually;
-use pintle_tests::{Directory, Identity, Protocol, Server, is_long_run, request};
+use pintle_tests::{Connection, Directory, Identity, Protocol, Server, is_long_run, request};
 use serde_json::json;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -76,8 +76,14 @@ async fn reject_an_apply(server: &Server) {
 /// Creates or deletes the objects with these numbers, such as `item-00001`, with a request for each.
 async fn write_stock(server: &Server, user: &str, method: &str, numbers: RangeInclusive<usize>) {
     let headers = [("impersonate-user", user), ("impersonate-group", "system:masters")];
-    let write = async |writer: usize| {
-        let mut admin = server.connect(Identity::Admin, Protocol::H2).await;
+
+    // On a starved machine, a TLS handshake that competes with the writes can exceed the server's time limit.
+    let mut connections = Vec::new();
+    for _ in 0..WRITERS {
+        connections.push(server.connect(Identity::Admin, Protocol::H2).await);
+    }
+
+    let write = async |(writer, admin): (usize, &mut Connection)| {
         for number in numbers.clone().skip(writer).step_by(WRITERS) {
             let name = format!("item-{number:05}");
             let (path, body) = match method {
@@ -89,7 +95,7 @@ async fn write_stock(server: &Server, user: &str, method: &str, numbers: RangeIn
             assert!(reply.status < 300, "{}", reply.text());
         }
     };
-    join_all((0..WRITERS).map(write)).await;
+    join_all(connections.iter_mut().enumerate().map(write)).await;
 }
 
 async fn earlier_failure_has_its_reason(browser: &mut Browser, server: &Server) {

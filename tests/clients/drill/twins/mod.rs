@@ -22,7 +22,8 @@ async fn drill(program: &Path, seeds: Range<u64>) -> Option<Vec<String>> {
         return None;
     }
 
-    let (subject, judge) = tokio::join!(Twin::start(program), Twin::start(program));
+    let subject = Twin::start(program).await;
+    let judge = Twin::start(program).await;
     let runs = stream::iter(seeds).map(async |seed| {
         let mut run =
             Run { subject: &subject, judge: &judge, script: &Script::generate(seed), log: Vec::new() };

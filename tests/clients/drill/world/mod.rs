@@ -32,8 +32,9 @@ use std::path::Path;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
-/// Most of a seed is waiting: for the deletion of a namespace, and for an undo to read its objects back.
-const SEEDS_AT_ONCE: usize = 18;
+/// Most of a seed is waiting: for the deletion of a namespace, and for an undo to read its objects back. But each seed
+/// starts a server, and many starts at once starve the other tests.
+const SEEDS_AT_ONCE: usize = 9;
 
 /// Returns what has gone wrong; `None` after `SKIPPED`.
 async fn drill(program: &Path, seeds: Range<u64>) -> Option<Vec<String>> {
