@@ -52,6 +52,10 @@ pub use dev::in_process::{InProcess, serve_in_process};
 
 /// Runs the command in the arguments of the process. `origin` is the result of `pintle_origin::origin!`.
 pub fn main(origin: [&'static str; 3]) -> ExitCode {
+    if let Some(status) = ctl::finish_interrupted(&Vec::from_iter(std::env::args_os())) {
+        return status;
+    }
+
     version::set_origin(origin);
     let begun = tokio::time::Instant::now();
 

@@ -4,10 +4,10 @@ use crate::support::{put, restore_members};
 use pintle_storage::Storage;
 use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Directory, pintle};
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -50,9 +50,6 @@ async fn check_reports_damaged_files_and_whether_the_directory_is_whole() {
     ctl(&["check", directory.path().to_str().unwrap()]).await.assert_failure("not a data directory");
 }
 
-/// Size of a state file that takes a while to copy, in bytes.
-const LARGE: u64 = 64 << 30;
-
 /// All files and directories below `directory`.
 fn paths_below(directory: &Path) -> Vec<PathBuf> {
     // Entries may be removed at the same time.
@@ -60,26 +57,36 @@ fn paths_below(directory: &Path) -> Vec<PathBuf> {
     entries.flat_map(|path| [vec![path.clone()], paths_below(&path)].concat()).collect()
 }
 
+/// Creates the data directory `first` of a stopped member, and returns the empty directory `scratch`.
+async fn stopped_member_and_scratch(directory: &Directory) -> PathBuf {
+    let (_, member) = start_single(directory).await;
+    member.stop().await;
+
+    let scratch = directory.path().join("scratch");
+    fs::create_dir(&scratch).unwrap();
+    scratch
+}
+
+fn spawn_check(directory: &Directory, scratch: &Path) -> Child {
+    let mut command = Command::new(pintle());
+    command.args(["ctl", "check"]).arg(directory.path().join("first")).arg("--scratch").arg(scratch);
+    command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+}
+
 /// The copy contains every Secret: other users can't read it, and it does not outlive the command.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
-    let directory = Directory::on_disk();
-    let (_, member) = start_single(&directory).await;
-    member.stop().await;
+    let directory = Directory::new();
+    let scratch = stopped_member_and_scratch(&directory).await;
 
-    let path = directory.path().join("first");
-    let scratch = directory.path().join("scratch");
-    fs::create_dir(&scratch).unwrap();
-    // Sparse file.
-    File::create(path.join("state/large")).unwrap().set_len(LARGE).unwrap();
+    // The command reads this file after the copy. Nobody writes to the pipe, so only a signal ends the command.
+    let member_file = directory.path().join("first/member.json");
+    fs::remove_file(&member_file).unwrap();
+    assert!(Command::new("mkfifo").arg(&member_file).status().unwrap().success());
 
-    for signal in ["INT", "TERM", "HUP"] {
-        let mut command = Command::new(pintle());
-        command.args(["ctl", "check"]).arg(&path).arg("--scratch").arg(&scratch);
-        let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-
-        let is_copied = |path: &PathBuf| fs::metadata(path).is_ok_and(|found| found.is_file());
-        while !paths_below(&scratch).iter().any(is_copied) {
+    for (signal, status) in [("INT", 130), ("TERM", 143), ("HUP", 129)] {
+        let mut child = spawn_check(&directory, &scratch);
+        while !paths_below(&scratch).iter().any(|path| path.is_file()) {
             assert_eq!(child.try_wait().unwrap(), None, "nothing was copied");
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
@@ -90,7 +97,32 @@ async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
 
         pintle_testkit::process::signal(child.id(), signal);
         let ended = tokio::task::spawn_blocking(move || child.wait().unwrap()).await.unwrap();
-        assert!(ended.code().is_some_and(|code| code > 128), "{signal}: {ended:?}");
-        assert!(paths_below(&scratch).is_empty(), "{signal}");
+        assert_eq!(ended.code(), Some(status), "{signal}: {ended:?}");
+        assert_eq!(paths_below(&scratch).first(), None, "{signal}");
+    }
+}
+
+/// The copy and sled create missing directories, so they could bring back a directory that was removed on a signal. The
+/// test needs many rounds to hit such a moment. In some rounds, the command ends before the signal arrives.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn check_leaves_nothing_behind_if_a_signal_arrives_while_it_creates_files() {
+    let directory = Directory::new();
+    let scratch = stopped_member_and_scratch(&directory).await;
+    for number in 0..20 {
+        fs::create_dir(directory.path().join(format!("first/state/state-1/{number}"))).unwrap();
+    }
+
+    for _ in 0..200 {
+        let mut child = spawn_check(&directory, &scratch);
+        while child.try_wait().unwrap().is_none() {
+            if paths_below(&scratch).len() > 1 {
+                pintle_testkit::process::signal(child.id(), "TERM");
+                break;
+            }
+            std::thread::yield_now();
+        }
+
+        let ended = child.wait().unwrap();
+        assert_eq!(paths_below(&scratch).first(), None, "{ended:?}");
     }
 }

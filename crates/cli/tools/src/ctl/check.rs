@@ -1,7 +1,6 @@
 //! `check`: verifies the files of a stopped member.
 
 use super::args::CheckArgs;
-use super::interrupt;
 use super::print::{Fields, Format, Table, json, outln};
 use super::progress;
 use super::scratch_dir::ScratchDir;
@@ -61,7 +60,7 @@ pub(super) fn in_scratch<T: Send + 'static>(
     let scratch = ScratchDir::make(parent.unwrap_or(&std::env::temp_dir()))?;
     let path = scratch.path().to_owned();
 
-    interrupt::run(|| scratch.remove(), move || work(&path))?.map_err(|error| match error {
+    scratch.run(move || work(&path))?.map_err(|error| match error {
         BackupError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, "stop that process first"),
         BackupError::Io { ref path, .. } if path.starts_with(scratch.path()) => {
             Failure::with_help(error, "choose a directory with more free space with --scratch")

@@ -30,7 +30,7 @@ pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failu
     let backup = args.file.clone();
     let path = part.clone();
     let export = move || backup::export(&backup, &path, file, &mut progress::of_stages());
-    let exported = interrupt::run(remove, export).and_then(|exported| {
+    let exported = interrupt::run(|_| remove(), export).and_then(|exported| {
         let exported = exported.map_err(failed)?;
         fs::rename(&part, &args.etcd_file).map_err(|error| unwritable(&args.etcd_file, &error))?;
         Ok(exported)

@@ -6,12 +6,12 @@ use std::io;
 use std::task::Poll;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Runs the blocking function `work`. On a signal, calls `clean` and exits with the status of that signal.
+/// Runs the blocking function `work`. On a signal, calls `clean` with the exit status of that signal, and exits with it.
 ///
 /// # Errors
 /// If threads or signal handlers can't be created, or `work` panics.
 pub(super) fn run<T: Send + 'static>(
-    clean: impl Fn(),
+    clean: impl FnOnce(u8),
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {
     let mut outcome = None;
@@ -24,8 +24,9 @@ pub(super) fn run<T: Send + 'static>(
                 Ok(())
             }
             number = signals.next() => {
-                clean();
-                std::process::exit(128 + number);
+                let status = u8::try_from(128 + number).expect("the numbers of these signals are small");
+                clean(status);
+                std::process::exit(status.into());
             }
         }
     })?;

@@ -52,6 +52,7 @@ pub use move_resources::Transfer;
 pub(crate) use progress::of_stages as show_stages;
 pub(crate) use revoke::read_certificates;
 pub(crate) use scratch_dir::ScratchDir;
+pub use scratch_dir::finish_interrupted;
 
 use args::{AlarmCommand, CtlCommand, EndpointCommand, MemberCommand, SnapshotCommand};
 use cluster::Cluster;

@@ -3,7 +3,6 @@
 //! Nothing is replayed into a running member, whose expiring leases would take revisions.
 
 use crate::archive_key::ArchiveKeyArgs;
-use crate::ctl::interrupt;
 use crate::ctl::progress::{self, Progress};
 use crate::ctl::scratch_dir::ScratchDir;
 use pintle_archive::{Archive, Keys, Moment, Reader, Selection, Span, Target, Timestamp};
@@ -59,7 +58,7 @@ pub(in crate::ctl) fn run(
 
     let url = url.to_owned();
     let args = args.clone();
-    interrupt::run(|| scratch.remove(), move || restore(&url, &args, options))?
+    scratch.run(move || restore(&url, &args, options))?
 }
 
 /// Blocks a thread of the runtime.
