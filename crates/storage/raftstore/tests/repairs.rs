@@ -78,6 +78,15 @@ impl Cluster {
         eventually!(self.nodes.iter().position(is_leader)).await
     }
 
+    /// Waits until a member has synced [`PRECIOUS`]. A member can apply an entry before its own log has it, and a leader
+    /// can even acknowledge it.
+    async fn until_logged(&self, index: usize) {
+        let log = &self.disks[index].log;
+        let has_write =
+            |name: &String| log.bytes(name).windows(PRECIOUS.len()).any(|bytes| bytes == PRECIOUS);
+        eventually!(log.list().unwrap().iter().any(has_write) && !log.has_unsynced_bytes()).await;
+    }
+
     /// The newest segment of a member's log, and the offset of [`PRECIOUS`] in it.
     fn find_precious(&self, index: usize) -> (String, usize) {
         let log = &self.disks[index].log;
@@ -192,12 +201,7 @@ async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
     cluster.node(0).put(put("torn", [PRECIOUS, &[b'x'; 2000]].concat())).await.unwrap();
     for index in 0..3 {
         cluster.node(index).linearize().await.unwrap();
-
-        // A member can apply an entry before its own log has it.
-        let log = &cluster.disks[index].log;
-        let has_write =
-            |name: &String| log.bytes(name).windows(PRECIOUS.len()).any(|bytes| bytes == PRECIOUS);
-        eventually!(log.list().unwrap().iter().any(has_write) && !log.has_unsynced_bytes()).await;
+        cluster.until_logged(index).await;
     }
 
     for index in 0..3 {
@@ -234,6 +238,7 @@ async fn a_member_whose_log_is_deleted_stays_outside_raft_and_keeps_its_data() {
     let leader = cluster.leader().await;
     let node = cluster.node(leader);
     node.put(put("precious", PRECIOUS)).await.unwrap();
+    cluster.until_logged(leader).await;
 
     let (segment, _) = cluster.find_precious(leader);
     cluster.disks[leader].log.delete(&segment);
