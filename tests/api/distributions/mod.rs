@@ -8,7 +8,7 @@
 
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::Plan;
+use pintle_tests::member::{Plan, ctl};
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue, wait_for_turn};
 use std::time::Duration;
 
@@ -24,6 +24,26 @@ const DISTRIBUTIONS: [(&str, &str); 6] = [
 const OF_THE_TEST: [&str; 3] = ["--bind-address=127.0.0.1", "--secure-port=0", "--v=4"];
 /// Words with which the log reports a missing feature.
 const MISSING: [&str; 5] = ["no effect", "not implemented", "not supported", "ignor", "not served"];
+
+/// Waits until the storage at `url` serves. Until then it responds with etcd's `rpc not supported for learner`, which an
+/// API server would log.
+async fn until_healthy(directory: &Directory, url: &str) {
+    let words = [
+        "--endpoints",
+        url,
+        &directory.flag("--cacert", "ca.crt"),
+        &directory.flag("--cert", "client.crt"),
+        &directory.flag("--key", "client.key"),
+        "endpoint",
+        "health",
+    ];
+    // Each poll starts a process.
+    eventually!(every = Duration::from_millis(100), {
+        let health = ctl(&words).await;
+        if health.code == Some(0) { Ok(()) } else { Err(format!("{health:#?}")) }
+    })
+    .await;
+}
 
 /// Starts a storage cluster that requires client certificates, and returns its URL.
 fn storage(directory: &Directory, name: &str) -> (String, Process) {
@@ -77,6 +97,8 @@ async fn default_command_lines_start_without_a_missing_feature() {
     // They share the storage, so that the bootstrap objects are not created six times.
     let (main, _main) = storage(&directory, "main");
     let (events, _events) = storage(&directory, "events");
+    until_healthy(&directory, &main).await;
+    until_healthy(&directory, &events).await;
 
     for (name, text) in DISTRIBUTIONS {
         let text = text.replace("$DIR", directory.path().to_str().unwrap());
