@@ -72,15 +72,17 @@ fn config_map_with_aliases() -> String {
     format!("metadata:\n  name: aliases\ndata:\n  text: &text {}\n{}", "x".repeat(10_000), aliases.join("\n"))
 }
 
+/// The value of a metric, unless it is missing or the server has closed the connection.
+async fn metric(server: &Apiserver, name: &str) -> Option<f64> {
+    let get = request("GET", "/metrics", &[("authorization", TOKEN)], "");
+    let metrics = server.connect(Protocol::H2).await.send(get).await.ok()?;
+    let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
+    Some(value.parse().unwrap())
+}
+
 /// Waits until the value of a metric fulfils `condition`.
 async fn until_metric(server: &Apiserver, name: &str, condition: fn(f64) -> bool) {
-    eventually!(every = POLL_INTERVAL, {
-        let get = request("GET", "/metrics", &[("authorization", TOKEN)], "");
-        let Ok(metrics) = server.connect(Protocol::H2).await.send(get).await else { return false };
-        let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-        value.is_some_and(|value| condition(value.parse().unwrap()))
-    })
-    .await;
+    eventually!(every = POLL_INTERVAL, metric(server, name).await.is_some_and(condition)).await;
 }
 
 /// Announces a body of 1 MB for the heavy user, and sends none of it.
@@ -337,12 +339,19 @@ async fn caches_shrink_to_the_budget() {
             reply.is_ok_and(|reply| matches!(reply.status, 201 | 409))
         })
         .await;
-
-        let path = format!("/api/v1/namespaces/n{number}/configmaps");
-        assert_eq!(server.post(&path, config_map("a", 1)).await.status, 201);
     }
 
-    let decoded = r#"pintle_cache_size_bytes{cache="decoded_objects"}"#;
-    until_metric(&server, decoded, |bytes| (8.0 * MIB..=16.0 * MIB).contains(&bytes)).await;
+    // The limit of the caches starts at 8 MiB. It grows once a second while they fill it, so the writes must go on.
+    eventually!(every = POLL_INTERVAL, {
+        for number in 0..20 {
+            let path = format!("/api/v1/namespaces/n{number}/configmaps");
+            let config_map = json!({"metadata": {"generateName": "a-"}}).to_string();
+            assert_eq!(server.post(&path, config_map).await.status, 201);
+        }
+
+        let decoded = metric(&server, r#"pintle_cache_size_bytes{cache="decoded_objects"}"#).await;
+        decoded.is_some_and(|bytes| (8.0 * MIB..=16.0 * MIB).contains(&bytes))
+    })
+    .await;
     until_metric(&server, r#"pintle_cache_size_bytes{cache="objects"}"#, |bytes| bytes > 4.5 * MIB).await;
 }
