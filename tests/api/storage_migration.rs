@@ -140,9 +140,13 @@ async fn built_in_object_is_rewritten_in_the_storage_version() {
     let latest = migrator.latest_version("autoscaling/v2", "horizontalpodautoscalers").await;
     let query =
         format!("allowWatchBookmarks=true&timeoutSeconds=3&resourceVersion={}", before.resource_version());
-    let watch = request("GET", &format!("{AUTOSCALERS}?watch=true&{query}"), &[("authorization", TOKEN)], "");
-    let mut events = JsonLines::new(migrator.cluster.client.open(watch).await.unwrap());
-    let bookmark = events.next().await.unwrap().unwrap();
+    let path = format!("{AUTOSCALERS}?watch=true&{query}");
+    // A server that is starved until the timeout ends the watch without a bookmark.
+    let bookmark = eventually!({
+        let watch = request("GET", &path, &[("authorization", TOKEN)], "");
+        JsonLines::new(migrator.cluster.client.open(watch).await.unwrap()).next().await.unwrap()
+    })
+    .await;
     assert_eq!(bookmark.text_at(&["type"]), "BOOKMARK");
     assert!(bookmark["object"].resource_version().parse::<u64>().unwrap() >= latest, "{bookmark:?}");
 

@@ -28,8 +28,10 @@ impl Audited {
 
     /// Events of the request with this audit ID, in the order of the log.
     fn events(&self, id: &str) -> Vec<Value> {
-        let log = std::fs::read_to_string(self.directory.path().join("audit.log")).unwrap();
-        let events = log.lines().map(|line| parse(line.as_bytes()).unwrap());
+        let log = std::fs::read(self.directory.path().join("audit.log")).unwrap();
+        // The server may be in the middle of the last line.
+        let lines = log.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
+        let events = lines.map(|line| parse(line).unwrap());
         events.filter(|event| event.text_at(&["auditID"]) == id).collect()
     }
 

@@ -40,6 +40,9 @@ async fn another_server_takes_over_without_a_failed_request() {
         "--shutdown-delay-duration=6s".to_owned(),
         // Only an upper limit: at least 200 watches end each second.
         "--shutdown-watch-termination-grace-period=60s".to_owned(),
+        // A starved storage member must not take the remaining server out of the load balancer.
+        "--etcd-healthcheck-timeout=1m".to_owned(),
+        "--etcd-readycheck-timeout=1m".to_owned(),
     ];
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let first = Apiserver::start(&flags);
@@ -53,6 +56,8 @@ async fn another_server_takes_over_without_a_failed_request() {
     for server in [&first, &second] {
         until_ready(server.address(), &certificate).await;
     }
+    // The probes may not have seen yet that the servers are ready.
+    eventually!(Connection::to(balancer.address(), &certificate, Protocol::H2).await.is_ok()).await;
 
     let (_connection, watches) = watch(first.address(), &certificate).await;
     let written = Arc::new(AtomicU32::new(0));

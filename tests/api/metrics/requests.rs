@@ -191,8 +191,9 @@ async fn open_watches_and_their_latency_are_measured() {
         received.extend(events.frame().await.unwrap().unwrap().into_data().unwrap());
     }
 
+    // The server records the latency after it has written the event.
+    eventually!(Scrape::of(&server).await.sum("pintle_watch_latency_seconds_count", &[]) >= 1.0).await;
     let scrape = Scrape::of(&server).await;
-    assert!(scrape.sum("pintle_watch_latency_seconds_count", &[]) >= 1.0);
     let resource = [("resource", "configmaps"), ("version", "v1")];
     assert_eq!(scrape.sum("apiserver_watch_events_total", &resource), 1.0);
     assert_eq!(scrape.sum("apiserver_watch_events_sizes_sum", &resource), received.len() as f64);

@@ -113,7 +113,7 @@ pub(crate) async fn until_good(kubectl: &Kubectl<'_>, line: &str) -> KubectlOutp
     eventually!(every = POLL_INTERVAL, {
         let result = kubectl.run(line).await;
         // A failed request may have been executed.
-        let is_done = result.ended.code == Some(0) || result.ended.stderr.contains("AlreadyExists");
+        let is_done = result.ended.code == Some(0) || result.ended.stderr.contains("already exists");
         if is_done { Ok(result) } else { Err(format!("{result:#?}")) }
     })
     .await

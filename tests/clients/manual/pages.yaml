@@ -131,7 +131,9 @@ archive:
 
 backup:
   page: docs/operations/backup.md
-  replace: {remove ID: 'remove "$(member_id 3)"'}
+  replace:
+    pintle ctl member remove ID: 'retry pintle ctl member remove "$(member_id 3)"'
+    pintle ctl member add: retry pintle ctl member add
   setup: [*ports, *cluster, healthy 1]
   before:
     pintle ctl snapshot save: [pintle ctl put greeting hello]
@@ -216,6 +218,7 @@ history_on_kube_apiserver:
   - for suffix in crt key; do cp .pintle/pki/admin.$suffix $pki/healthcheck-client.$suffix; done
   before:
     pintle history:
+    - retry pintle ctl archive verify /var/lib/etcd-archive
     - shop && retry prints web pintle history -n shop --archive /var/lib/etcd-archive
     - since=$(date --utc +%FT%T.%3NZ) && kubectl delete namespace shop && until=$(date --utc +%FT%T.%3NZ)
     - retry pintle undelete namespace/shop --archive /var/lib/etcd-archive
@@ -258,7 +261,9 @@ storage:
 
 storage_cluster:
   page: docs/operations/storage-cluster.md
-  replace: {pintle ctl member promote ee0039dc38d608d2: 'retry pintle ctl member promote "$(member_id 4)"'}
+  replace:
+    pintle ctl member add: retry pintle ctl member add
+    pintle ctl member promote ee0039dc38d608d2: 'retry pintle ctl member promote "$(member_id 4)"'
   setup: [*ports, founder b 2 && founder c 3]
   before:
     pintle ctl endpoint health: [healthy 1 && healthy 2 && healthy 3]

@@ -148,6 +148,7 @@ async fn a_full_storage_admits_only_a_restore_that_deletes() {
     shell.until("pintle ctl member list | grep 127.0.0.1:2379").await;
     shell.ok(&format!("{enable}\npintle ctl tenant add blue")).await;
     let _archiver = shell.start(&format!("{archiver} --interval=200ms --dial-timeout=60s"), "archiver.log");
+    shell.until("pintle ctl archive status").await;
 
     let restore_of = async |value: &str| {
         let put = crate::support::json_output(

@@ -256,10 +256,12 @@ async fn compactions_snapshots_and_log_writes_are_measured() {
     }
     plan.ctl(&format!("compact {}", storage.revision().await.unwrap().get())).await.assert_success();
 
-    let after = until(url, "compaction and snapshot", |scrape| {
+    until(url, "compaction and snapshot", |scrape| {
         scrape[compactions] == 1.0 && scrape[snapshots] > before[snapshots]
     })
     .await;
+    // A scrape reads the counters before the histograms, so only the next one is sure to have the removed keys.
+    let after = scrape(url).await;
     assert_eq!(after["etcd_debugging_mvcc_db_compaction_keys_total"], 3.0);
     let pauses = "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count";
     assert!(after[pauses] > before[pauses]);

@@ -1,5 +1,6 @@
 //! Backups of running members, clusters restored from them, and checks of stopped members.
 
+use super::data_loss::await_closed;
 use super::members::Members;
 use crate::fixtures::{delete, get_all, options, put};
 use futures_util::StreamExt;
@@ -336,6 +337,7 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
     members.stop(0).await;
 
     let path = members.path(0);
+    await_closed(&path).await;
     let before = contents(&path);
     let report = check(&path, scratch);
     assert!(report.is_good(), "{report:#?}");
@@ -366,6 +368,7 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
     members.leader().await;
     assert_eq!(everything(members.node(0)).await.kvs.len(), 22);
     members.stop(0).await;
+    await_closed(&path).await;
     assert!(check(&path, scratch).is_good());
 }
 

@@ -226,7 +226,7 @@ async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
 }
 
 /// Waits until no file of a stopped member is locked. sled's threads still write for a moment after a member has stopped.
-async fn await_closed(directory: &std::path::Path) {
+pub(super) async fn await_closed(directory: &std::path::Path) {
     let is_unlocked = |path: &std::path::PathBuf| {
         fs::File::open(path).is_ok_and(|file| file.try_lock().is_ok() && file.unlock().is_ok())
     };

@@ -128,7 +128,10 @@ async fn new_writes_avoid_a_silent_member() {
         idle.on_txn(|_| {
             Some(Ok(TxnResponse { header: header(9), succeeded: true, ..TxnResponse::default() }))
         });
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        // In steps, so that a pause of the process does not use up the second in which the client judges the member.
+        for _ in 0..20 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
 
         client.txn(write()).await.expect("the other member applies it");
         assert_eq!((silent.txns(), idle.txns()), (1, 1));
