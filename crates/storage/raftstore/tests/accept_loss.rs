@@ -1,6 +1,6 @@
 //! The offline procedure, on the real files of a cluster's only member.
 
-use crate::fixtures::{count_keys, get, get_all, in_process_options, put};
+use crate::fixtures::{await_closed, count_keys, get, get_all, in_process_options, put, start_when_unlocked};
 use crate::{contents_below, copy_directory, files_below};
 use pintle_raftstore::backup::{self, Accepted, BackupError, Remains};
 use pintle_raftstore::node::{DataDirError, Node, StartError};
@@ -15,12 +15,7 @@ const KEYS: usize = 10;
 async fn start(directory: &Path) -> Result<Node, StartError> {
     let mut options = in_process_options(directory, 0, 1);
     options.resource_limits.log.segment_bytes = 1 << 16;
-    let transport = InProcessTransport::default();
-    eventually!(match Node::start(options.clone(), &transport).await {
-        Err(StartError::DataDir(DataDirError::InUse(_))) => None,
-        started => Some(started),
-    })
-    .await
+    start_when_unlocked(options, &InProcessTransport::default()).await
 }
 
 /// The directory of a member that has written [`KEYS`] keys, and their last revision. Only its log has them.
@@ -32,13 +27,16 @@ async fn written() -> (TempDir, u64) {
         node.put(put(&format!("key-{number}"), format!("value-{number}"))).await.unwrap();
     }
     node.stop().await;
+    let revision = node.revision();
+    drop(node);
+    await_closed(running.path()).await;
 
     let directory = TempDir::new().unwrap();
     copy_directory(running.path(), directory.path());
     for part in ["state", "snapshots"] {
         fs::remove_dir_all(directory.path().join(part)).unwrap();
     }
-    (directory, node.revision())
+    (directory, revision)
 }
 
 /// Changes a bit in the log entry of a key.

@@ -1,8 +1,7 @@
 //! Backups of running members, clusters restored from them, and checks of stopped members.
 
-use super::data_loss::await_closed;
 use super::members::Members;
-use crate::fixtures::{delete, get_all, options, put};
+use crate::fixtures::{await_closed, delete, get_all, options, put};
 use futures_util::StreamExt;
 use pintle_raftstore::backup::{
     self, BackupError, Bump, CheckReport, FileCondition, RestoreOptions, Restored,

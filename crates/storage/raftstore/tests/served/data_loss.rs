@@ -1,10 +1,10 @@
 //! Members that come back without their data directory, or with an older copy of it.
 
 use super::members::{self, Members};
-use crate::fixtures::{TIMEOUT, count_keys, failure, get, options, put};
-use crate::{contents_below, copy_directory, files_below};
+use crate::fixtures::{TIMEOUT, await_closed, count_keys, failure, get, options, put, start_when_unlocked};
+use crate::{contents_below, copy_directory};
 use pintle_raftstore::node::recovery::CONSENT_FILE;
-use pintle_raftstore::node::{DataDirError, FatalError, Node, NodeError, Options, StartError};
+use pintle_raftstore::node::{FatalError, Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
 use pintle_testkit::eventually;
@@ -49,11 +49,7 @@ async fn start_error(members: &Members, index: usize, change: impl FnOnce(&mut O
     let mut options = options(&members.path(index), index, members.peer_urls());
     change(&mut options);
     let transport = GrpcTransport::new(PeerTls::default()).unwrap();
-    eventually!(match Node::start(options.clone(), &transport).await.unwrap_err() {
-        error @ StartError::DataDir(DataDirError::InUse(_)) => Err(error),
-        error => Ok(error),
-    })
-    .await
+    start_when_unlocked(options, &transport).await.unwrap_err()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -223,14 +219,6 @@ async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
     members.await_rejoin(follower).await;
     assert_ne!(members.id(follower), old);
     assert_eq!(count_keys(members.node(follower), get("key")).await, 1);
-}
-
-/// Waits until no file of a stopped member is locked. sled's threads still write for a moment after a member has stopped.
-pub(super) async fn await_closed(directory: &std::path::Path) {
-    let is_unlocked = |path: &std::path::PathBuf| {
-        fs::File::open(path).is_ok_and(|file| file.try_lock().is_ok() && file.unlock().is_ok())
-    };
-    eventually!(files_below(directory).iter().all(is_unlocked)).await;
 }
 
 async fn announced(count: usize) -> Members {

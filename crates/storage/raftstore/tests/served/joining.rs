@@ -1,7 +1,7 @@
 //! Adding, removing and replacing members.
 
 use super::members::{self, Members};
-use crate::fixtures::{self, count_keys, failure, get_all, options, snapshot};
+use crate::fixtures::{self, count_keys, failure, get_all, options, snapshot, start_when_unlocked};
 use pintle_raftstore::node::{Node, NodeError, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_testkit::eventually;
@@ -86,7 +86,7 @@ async fn a_removed_member_stops_and_says_why() {
     remove_until_known(members.node(remaining), gone).await;
     let flags = options(&members.path(stopped), stopped, members.peer_urls());
     // On a busy machine, the response comes only after the start.
-    let why = match Node::start(flags, &GrpcTransport::new(PeerTls::default()).unwrap()).await {
+    let why = match start_when_unlocked(flags, &GrpcTransport::new(PeerTls::default()).unwrap()).await {
         Ok(node) => failure(&node).await,
         Err(error) => error.to_string(),
     };

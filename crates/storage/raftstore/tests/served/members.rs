@@ -1,11 +1,11 @@
 //! Members in one process, each with a data directory and sockets on the loopback interface.
 
 use super::pki::Pki;
-use crate::fixtures::{options, wait_until_voting};
+use crate::fixtures::{options, start_when_unlocked, wait_until_voting};
 use futures_util::future::join_all;
 use pintle_launcher::free_ports;
 use pintle_raftstore::etcd_api;
-use pintle_raftstore::node::{DataDirError, Node, Options, StartError};
+use pintle_raftstore::node::{Node, Options, StartError};
 use pintle_raftstore::peers::{self, GrpcTransport, PeerTls};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{AllowedClients, Listener, ServerTls, serve};
@@ -277,7 +277,7 @@ impl Members {
         }
 
         let transport = GrpcTransport::new(peer_tls).unwrap();
-        let node = start_when_unlocked(options, &transport).await;
+        let node = start_until_admitted(options, &transport).await;
 
         let mut serving = JoinSet::new();
         let closing = CancellationToken::new();
@@ -301,11 +301,10 @@ impl Members {
     }
 }
 
-/// Blocking work of a stopped member, such as a hash for another member, keeps its data directory locked for a moment.
 /// A start that waits for other members is repeated, as the program does.
-async fn start_when_unlocked(options: Options, transport: &GrpcTransport) -> Node {
-    eventually!(match Node::start(options.clone(), transport).await {
-        Err(error @ (StartError::DataDir(DataDirError::InUse(_)) | StartError::Waiting(_))) => Err(error),
+async fn start_until_admitted(options: Options, transport: &GrpcTransport) -> Node {
+    eventually!(match start_when_unlocked(options.clone(), transport).await {
+        Err(error @ StartError::Waiting(_)) => Err(error),
         started => Ok(started.unwrap()),
     })
     .await

@@ -2,10 +2,10 @@
 
 use super::backups::{backup_of, restore, restore_options};
 use super::members::Members;
-use crate::fixtures::{get, in_process_options, put};
+use crate::fixtures::{get, in_process_options, put, start_when_unlocked};
 use crate::{copy_directory, files_below};
 use pintle_raftstore::backup::{self, BackupError, RestoreOptions};
-use pintle_raftstore::node::{DataDirError, Node, StartError};
+use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use std::fs;
@@ -50,12 +50,7 @@ impl Machine {
 }
 
 async fn start(directory: &Path) -> Result<Node, StartError> {
-    let transport = InProcessTransport::default();
-    eventually!(match Node::start(in_process_options(directory, 0, 1), &transport).await {
-        Err(StartError::DataDir(DataDirError::InUse(_))) => None,
-        started => Some(started),
-    })
-    .await
+    start_when_unlocked(in_process_options(directory, 0, 1), &InProcessTransport::default()).await
 }
 
 async fn assert_serves(directory: &Path, value: &str) {
