@@ -73,23 +73,31 @@ fn spawn_check(directory: &Directory, scratch: &Path) -> Child {
     command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
 }
 
+/// The command reads `member.json` after the copy. Nobody writes to this pipe, so only a signal ends the command.
+fn block_check_after_the_copy(directory: &Directory) {
+    let member_file = directory.path().join("first/member.json");
+    fs::remove_file(&member_file).unwrap();
+    assert!(Command::new("mkfifo").arg(&member_file).status().unwrap().success());
+}
+
+/// Waits until the command has begun to copy files.
+async fn until_copied(check: &mut Child, scratch: &Path) {
+    while !paths_below(scratch).iter().any(|path| path.is_file()) {
+        assert_eq!(check.try_wait().unwrap(), None, "nothing was copied");
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
 /// The copy contains every Secret: other users can't read it, and it does not outlive the command.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
     let directory = Directory::new();
     let scratch = stopped_member_and_scratch(&directory).await;
-
-    // The command reads this file after the copy. Nobody writes to the pipe, so only a signal ends the command.
-    let member_file = directory.path().join("first/member.json");
-    fs::remove_file(&member_file).unwrap();
-    assert!(Command::new("mkfifo").arg(&member_file).status().unwrap().success());
+    block_check_after_the_copy(&directory);
 
     for (signal, status) in [("INT", 130), ("TERM", 143), ("HUP", 129)] {
         let mut child = spawn_check(&directory, &scratch);
-        while !paths_below(&scratch).iter().any(|path| path.is_file()) {
-            assert_eq!(child.try_wait().unwrap(), None, "nothing was copied");
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
+        until_copied(&mut child, &scratch).await;
 
         let top: Vec<_> = fs::read_dir(&scratch).unwrap().map(|entry| entry.unwrap()).collect();
         let modes = top.iter().map(|entry| entry.metadata().unwrap().permissions().mode() & 0o777);
@@ -125,4 +133,23 @@ async fn check_leaves_nothing_behind_if_a_signal_arrives_while_it_creates_files(
         let ended = child.wait().unwrap();
         assert_eq!(paths_below(&scratch).first(), None, "{ended:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn further_signals_do_not_end_the_cleanup_of_check() {
+    let directory = Directory::new();
+    let scratch = stopped_member_and_scratch(&directory).await;
+    block_check_after_the_copy(&directory);
+
+    let mut child = spawn_check(&directory, &scratch);
+    until_copied(&mut child, &scratch).await;
+    let ended = loop {
+        pintle_testkit::process::signal(child.id(), "TERM");
+        if let Some(ended) = child.try_wait().unwrap() {
+            break ended;
+        }
+    };
+
+    assert_eq!(ended.code(), Some(143), "{ended:?}");
+    assert_eq!(paths_below(&scratch).first(), None);
 }

@@ -3,8 +3,7 @@
 use crate::files_below;
 use pintle_raftstore::log;
 use pintle_raftstore::node::{DataDirError, Node, Options, ResourceLimits, StartError};
-use pintle_raftstore::raft::RaftTimeouts;
-use pintle_raftstore::raft::Transport;
+use pintle_raftstore::raft::{RaftTimeouts, Transport};
 use pintle_storage::Storage;
 use pintle_storage_suite::{Running, Subject};
 use pintle_testkit::eventually;

@@ -2,6 +2,7 @@
 //! [`ScratchDir::run`].
 
 use super::interrupt;
+use nix::sys::signal::SigSet;
 use pintle_command::errln;
 use pintle_command::failure::Failure;
 use std::ffi::OsString;
@@ -62,8 +63,8 @@ impl ScratchDir {
     /// can be stopped alone. Therefore the process executes the program again, which ends all of them, and continues in
     /// [`finish_interrupted`].
     fn remove_on_signal(&self, status: u8) {
-        // A second Ctrl-C would kill the new program, so the large files are removed here. The new program reports errors.
-        let _ = fs::remove_dir_all(&self.0);
+        // The new program has no signal handlers, but it inherits this mask. So a second Ctrl-C can't end the cleanup.
+        SigSet::all().thread_block().expect("this fails only for an unknown operation");
 
         let exec = |program| Command::new(program).arg(FLAG).arg(&self.0).arg(status.to_string()).exec();
         let error = std::env::current_exe().map_or_else(|error| error, exec);
