@@ -3,7 +3,7 @@
 
 use crate::fixtures::{SERVICES, json_text};
 use pintle_meta::{Object, Value};
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, wait_for_turn};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -22,8 +22,6 @@ struct Cluster {
 
 impl Cluster {
     async fn start() -> Cluster {
-        wait_for_turn();
-
         let directory = Directory::new();
         let flags = [&format!("--embedded-storage={}", directory.path().display()), PORT_RANGE];
         let storage = Apiserver::start(&flags);

@@ -37,6 +37,7 @@ impl Files {
         let lock = lock()?;
 
         step("Building Pintle's image");
+        pintle_tests::build_programs(&["pintle", "pintle-chaos", "pintle-xtask"]);
         let binary = match &programs.binary {
             Some(binary) => binary,
             None => pintle_tests::pintle(),
@@ -98,10 +99,9 @@ pub(crate) async fn build_image(binary: &Path, name: &str, output: &Path) -> Fal
     fs::copy(binary, &copy).map_err(|error| format!("can't copy {}: {error}", binary.display()))?;
     run(Command::new(&copy).arg("version"), "--binary must be Pintle's program").await?;
 
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.current_dir(repository()).args(["xtask", "image", "--binary"]).arg(&copy);
-    cargo.args(["--image-name", name, "--output"]).arg(output);
-    run(&mut cargo, "see docs/install/packages.md").await
+    let mut xtask = Command::new(pintle_tests::xtask());
+    xtask.args(["image", "--binary"]).arg(&copy).args(["--image-name", name, "--output"]).arg(output);
+    run(&mut xtask, "see docs/install/packages.md").await
 }
 
 /// Writes the chart of a commit into a directory, as `helm/pintle`.

@@ -13,7 +13,7 @@ pub(crate) async fn verify_during(
     duration: Duration,
     changes: impl Future<Output = ()>,
 ) {
-    files::share(pintle_tests::pintle_chaos());
+    files::share(&pintle_tests::pintle_chaos());
     // A token outlasts the administrator's certificate.
     let log_in = "cp /shared/cluster/admin.conf verifier.conf; export KUBECONFIG=verifier.conf
         kubectl create serviceaccount verifier

@@ -80,7 +80,7 @@ fn run(args: Args) -> Fallible<usize> {
             let areas = Area::select(&args.names)?;
             let pintle = match &args.pintle {
                 Some(program) => existing(program)?,
-                None => pintle_tests::pintle().to_owned(),
+                None => pintle_tests::newly_built_pintle().to_owned(),
             };
             replay::all(&areas, &pintle, &progress_bar(&areas))
         }

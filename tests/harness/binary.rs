@@ -1,57 +1,59 @@
-//! Builds the programs under test, so that tests never run stale ones.
+//! The programs under test. They lie beside the test programs, and the command that starts the tests builds them.
 
 use pintle_skip::path_in_variable;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::LazyLock;
 
-/// Arguments for cargo. With `--test`, cargo chooses the same dependency features as for the whole workspace
-/// and its tests, so that it reuses the built dependencies.
-const BUILD: [&str; 6] = ["build", "--quiet", "--workspace", "--test", "command", "--bin"];
+/// The variable that names a `pintle` to test in place of the debug build.
+const TEST_BINARY: &str = "PINTLE_TEST_BINARY";
 
-/// Path of the `pintle` binary: that in `PINTLE_TEST_BINARY`, or one that is built when it is missing or out of date.
+/// Path of the `pintle` under test: that in `PINTLE_TEST_BINARY`, or the debug build.
 pub fn pintle() -> &'static Path {
-    static PINTLE: OnceLock<PathBuf> = OnceLock::new();
-    PINTLE.get_or_init(|| path_in_variable("PINTLE_TEST_BINARY").unwrap_or_else(|| build("pintle")))
+    static PINTLE: LazyLock<PathBuf> =
+        LazyLock::new(|| path_in_variable(TEST_BINARY).unwrap_or_else(|| built("pintle")));
+    &PINTLE
 }
 
-/// Path of the developer commands, which are built in the same way.
-pub fn xtask() -> &'static Path {
-    static XTASK: OnceLock<PathBuf> = OnceLock::new();
-    XTASK.get_or_init(|| build("pintle-xtask"))
+/// Path of the developer commands.
+pub fn xtask() -> PathBuf {
+    built("pintle-xtask")
 }
 
-/// Path of `pintle-chaos`, which is built in the same way.
-pub fn pintle_chaos() -> &'static Path {
-    static CHAOS: OnceLock<PathBuf> = OnceLock::new();
-    CHAOS.get_or_init(|| build("pintle-chaos"))
+/// Path of `pintle-chaos`.
+pub fn pintle_chaos() -> PathBuf {
+    built("pintle-chaos")
 }
 
-/// Path of `pintle-load`, which is built in the same way.
-pub fn pintle_load() -> &'static Path {
-    static LOAD: OnceLock<PathBuf> = OnceLock::new();
-    LOAD.get_or_init(|| build("pintle-load"))
+/// Path of `pintle-load`.
+pub fn pintle_load() -> PathBuf {
+    built("pintle-load")
 }
 
-fn build(program: &str) -> PathBuf {
-    let target = target();
-    let mut command = cargo();
-    command.args(BUILD).arg(program).arg("--target-dir").arg(&target);
-    if !cfg!(feature = "jemalloc") {
-        command.arg("--no-default-features");
+fn built(program: &str) -> PathBuf {
+    let path = target().join("debug").join(program);
+    assert!(path.exists(), "{} is missing; `cargo verify` builds it", path.display());
+    path
+}
+
+/// Builds programs of the workspace, unless `PINTLE_TEST_BINARY` names a program. This is the first step of
+/// commands such as `cargo conform`, for which cargo builds only the command itself. Tests never call it.
+pub fn build_programs(programs: &[&str]) {
+    if path_in_variable(TEST_BINARY).is_some() {
+        return;
     }
 
-    command.current_dir(env!("CARGO_MANIFEST_DIR"));
-    assert!(command.status().unwrap().success(), "`cargo build` failed");
-    target.join("debug").join(program)
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.args(["build", "--quiet", "--no-default-features"]);
+    cargo.args(programs.iter().map(|program| format!("--bin={program}")));
+    cargo.arg("--target-dir").arg(target()).current_dir(pintle_skip::repository());
+    assert!(cargo.status().unwrap().success(), "`cargo build` failed");
 }
 
-/// The cargo that runs the tests.
-pub(crate) fn cargo() -> Command {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // `cargo tests` sets it for the test harness. With it, cargo would compile many dependencies again.
-    command.env_remove("RUSTC_BOOTSTRAP");
-    command
+/// Like [`pintle`], after [`build_programs`].
+pub fn newly_built_pintle() -> &'static Path {
+    build_programs(&["pintle"]);
+    pintle()
 }
 
 /// Cargo's target directory. A test lies in `<target>/<profile>/deps`, a program in `<target>/<profile>`.
@@ -63,11 +65,4 @@ pub fn target() -> PathBuf {
     }
     path.pop();
     path
-}
-
-/// Creates a directory below the target directory that outlives the test, for downloads.
-pub(crate) fn kept(name: &str) -> PathBuf {
-    let directory = target().join("clients").join(name);
-    std::fs::create_dir_all(&directory).unwrap();
-    directory
 }

@@ -7,7 +7,6 @@ use crate::cluster::Cluster;
 use crate::directory::Directory;
 use crate::http::{Connection, Protocol};
 use crate::tls::dial;
-use crate::turn::wait_for_turn;
 use crate::{program, skip};
 use pintle_launcher::cluster::{Pki, Program, Server, Storage};
 use pintle_launcher::{etcd, free_address};
@@ -105,8 +104,6 @@ impl ControlPlane {
 
     /// Lets kubeadm write the certificates. No component runs yet.
     pub async fn new() -> ControlPlane {
-        wait_for_turn();
-
         let directory = Directory::new();
         let root = directory.path().display();
 

@@ -1,4 +1,4 @@
-//! Directories for tests: temporary ones, kept when the test fails, and permanent ones.
+//! Temporary directories for tests, which are kept when the test fails.
 
 use crate::binary;
 use crate::shape::ShapedStorage;
@@ -39,11 +39,6 @@ impl Directory {
     /// In a run with a shape, the flags for the storage of the server in this directory. It outlasts restarts of that server.
     pub(crate) fn shape_flags(&self) -> Option<&[String]> {
         self.storage.get_or_init(ShapedStorage::start).as_ref().map(|storage| &storage.flags[..])
-    }
-
-    /// Permanent directory for downloads, shared by all tests that use this name.
-    pub fn persistent(name: &str) -> PathBuf {
-        binary::kept(name)
     }
 
     /// Path of the directory.

@@ -85,8 +85,6 @@ struct Ports {
 impl KubeadmNode {
     /// Lets kubeadm write the files of `count` nodes. No process runs yet.
     pub async fn cluster(count: u8) -> Vec<KubeadmNode> {
-        crate::wait_for_turn();
-
         let [client, peer, metrics, api] = free_ports(4).unwrap()[..] else { panic!("four ports") };
 
         let mut nodes = Vec::new();

@@ -18,7 +18,6 @@
 //! manual      the commands of a page in docs/
 //! program     any other program, with a time limit
 //! released    the program of an earlier release
-//! wait_for_turn  keeps tests with many busy processes from running all at once
 //! skip        reports that a test lacks a program; `external_data` finds the files of other projects
 //! ```
 //!
@@ -47,7 +46,6 @@ mod server;
 mod shape;
 mod streaming_list;
 mod tls;
-mod turn;
 mod webhook;
 
 pub use crate::apiserver::{Apiserver, MEMORY, TOKEN};
@@ -55,7 +53,7 @@ pub use crate::balancer::Balancer;
 pub use crate::cluster::Cluster;
 pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, JsonLines, Protocol, Reply, request, was_not_processed};
-pub use binary::{pintle, pintle_chaos, pintle_load, target, xtask};
+pub use binary::{build_programs, newly_built_pintle, pintle, pintle_chaos, pintle_load, target, xtask};
 pub use certificates::{acceptor, issue, issue_clients, revoke};
 pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::{Directory, files_contain};
@@ -67,5 +65,4 @@ pub use routes::Route;
 pub use scrape::{Sample, Scrape};
 pub use server::Server;
 pub use tls::{Identity, Tls};
-pub use turn::wait_for_turn;
 pub use webhook::{Planned, WebhookServer};

@@ -3,7 +3,6 @@
 use crate::binary::pintle;
 use crate::directory::Directory;
 use crate::program::{self, ProgramOutput};
-use crate::turn::wait_for_turn;
 use pintle_launcher::cluster::{Program, Server, Storage};
 use pintle_launcher::{Member, free_ports};
 use pintle_storage::etcd::{Etcd, Options};
@@ -32,13 +31,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Plans `count` members, whose IDs are derived from `token` (`--initial-cluster-token`). A test with
-    /// several members waits for its turn.
+    /// Plans `count` members, whose IDs are derived from `token` (`--initial-cluster-token`).
     pub fn new(count: usize, token: &str) -> Plan {
-        if count > 1 {
-            wait_for_turn();
-        }
-
         let urls =
             || free_ports(count).unwrap().iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
         let peers = urls();

@@ -1,13 +1,11 @@
-//! Programs of earlier releases: from the directory in `PINTLE_RELEASES`, or built from their commits.
+//! Programs of earlier releases: from the directory in `PINTLE_RELEASES`, or from `target/releases`.
 
 use crate::binary;
 use crate::directory::Directory;
 use crate::program;
 use pintle_skip::releases::{RELEASES, find, is_compressed, unpack};
-use pintle_skip::{is_long_run, path_in_variable, repository, skip, skip_optional};
-use std::fs::{self, File};
+use pintle_skip::{path_in_variable, skip, skip_optional};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 /// Puts the program of a release, which is named by its commit, into `directory`. `None`, with a notice, if it is not
 /// available; the test is skipped then.
@@ -35,63 +33,10 @@ fn provided(releases: &Path, release: &str) -> Option<PathBuf> {
     found
 }
 
-/// The program in `target/releases`. Only long runs build it, because that takes many minutes.
 fn built(release: &str) -> Option<PathBuf> {
-    let directory = binary::target().join("releases").join(release);
-    let program = directory.join("pintle");
-    if program.exists() {
-        return Some(program);
+    let found = find(&binary::target().join("releases"), release);
+    if found.is_none() {
+        skip_optional(format_args!("set {RELEASES}, or run `cargo xtask build-release {release}`"));
     }
-    if !is_long_run() {
-        skip_optional(format_args!(
-            "set {RELEASES}, or let `cargo xtask long tests` build release {release}"
-        ));
-        return None;
-    }
-    if !has_commit(release) {
-        skip(format_args!("install git and fetch commit {release}, or set {RELEASES}"));
-        return None;
-    }
-
-    fs::create_dir_all(&directory).unwrap();
-    let lock = File::create(directory.join("lock")).unwrap();
-    lock.lock().unwrap();
-    // Another test may have built it in the meantime.
-    if !program.exists() {
-        build(release, &directory.join("source"), &program);
-    }
-    Some(program)
-}
-
-fn has_commit(commit: &str) -> bool {
-    let mut git = Command::new("git");
-    git.args(["cat-file", "-e", &format!("{commit}^{{commit}}")]).current_dir(repository());
-    git.output().is_ok_and(|output| output.status.success())
-}
-
-/// Builds a commit in the directory `source`, and keeps only the program.
-fn build(commit: &str, source: &Path, program: &Path) {
-    // An interrupted build has left it.
-    if source.exists() {
-        fs::remove_dir_all(source).unwrap();
-    }
-
-    let clone = ["clone", "--quiet", "--shared", "--no-checkout"];
-    run(Command::new("git").args(clone).args([repository(), source]));
-    run(Command::new("git").args(["checkout", "--quiet", "--detach", commit]).current_dir(source));
-
-    let mut cargo = binary::cargo();
-    cargo.args(["build", "--release", "--locked", "--package", "pintle", "--target-dir", "target"]);
-    // Today's clippy may reject earlier code.
-    cargo.env_remove("RUSTC_WORKSPACE_WRAPPER");
-    run(cargo.current_dir(source));
-
-    fs::rename(source.join("target/release/pintle"), program).unwrap();
-    fs::remove_dir_all(source).unwrap();
-}
-
-/// Runs a command that has to succeed. Its messages and progress go to the terminal.
-fn run(command: &mut Command) {
-    let status = command.stdin(Stdio::null()).status();
-    assert!(status.as_ref().is_ok_and(|status| status.success()), "{command:?}: {status:?}");
+    found
 }

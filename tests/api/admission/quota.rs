@@ -4,7 +4,7 @@ use super::{Backend, configure, respond, start};
 use crate::fixtures::{CONFIG_MAPS, CRDS, PODS, QUOTAS, crd_with_schema, named};
 use futures_util::future::join_all;
 use pintle_meta::{Object, Value};
-use pintle_tests::{Cluster, Directory, Planned, Protocol, member, wait_for_turn};
+use pintle_tests::{Cluster, Directory, Planned, Protocol, member};
 use serde_json::{Value as Json, json};
 
 async fn limit_config_maps(cluster: &mut Cluster, name: &str, limit: usize) {
@@ -144,7 +144,6 @@ async fn quota_for_more_resources_than_a_transaction_has_compares_is_counted() {
 async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_allows() {
     const CLIENTS: usize = 50;
     let (limit, creates) = if pintle_skip::is_long_run() { (1_000, 10_000) } else { (200, 600) };
-    wait_for_turn();
 
     let directory = Directory::new();
     let (storage, _member) = member::start_single(&directory).await;

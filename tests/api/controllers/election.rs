@@ -1,7 +1,7 @@
 //! Which server runs the controllers, and when none does.
 
 use super::{create, create_garbage, start};
-use pintle_tests::{Cluster, Directory, member, wait_for_turn};
+use pintle_tests::{Cluster, Directory, member};
 use serde_json::json;
 use std::time::Duration;
 
@@ -9,8 +9,6 @@ const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases
 
 #[tokio::test]
 async fn another_server_does_the_work_of_one_that_is_killed_or_stopped() {
-    wait_for_turn();
-
     let directory = Directory::new();
     let (storage, _member) = member::start_single(&directory).await;
     let flags = [&storage.etcd_servers(), "--controllers"];

@@ -6,7 +6,7 @@ use http_body_util::BodyExt;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
-use pintle_tests::{Cluster, Directory, Protocol, Scrape, TOKEN, member, request, wait_for_turn};
+use pintle_tests::{Cluster, Directory, Protocol, Scrape, TOKEN, member, request};
 
 const FOOS: &str = "/apis/example.com/v1/foos";
 const DEFINITION: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com";
@@ -27,7 +27,6 @@ fn terminating(crd: &Value) -> (&str, &str) {
 #[tokio::test]
 async fn watchers_of_all_servers_get_the_deletion_of_each_object() {
     const COUNT: usize = 10;
-    wait_for_turn();
 
     let directory = Directory::new();
     let (storage, _member) = member::start_single(&directory).await;

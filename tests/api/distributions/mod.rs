@@ -9,7 +9,7 @@
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, ctl};
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue, wait_for_turn};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue};
 use std::time::Duration;
 
 const DISTRIBUTIONS: [(&str, &str); 6] = [
@@ -87,7 +87,6 @@ async fn until_ready(server: &Apiserver, directory: &Directory) {
 
 #[tokio::test]
 async fn default_command_lines_start_without_a_missing_feature() {
-    wait_for_turn();
     let directory = Directory::new();
     let front_proxy = directory.path().join("front-proxy");
     std::fs::create_dir(&front_proxy).unwrap();

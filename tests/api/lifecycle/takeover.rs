@@ -8,8 +8,7 @@ use pintle_meta::value::parse;
 use pintle_testkit::eventually;
 use pintle_testkit::pki::Subject;
 use pintle_tests::{
-    Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, wait_for_turn,
-    was_not_processed,
+    Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, was_not_processed,
 };
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -26,8 +25,6 @@ const WATCHES: usize = 300;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_server_takes_over_without_a_failed_request() {
-    wait_for_turn();
-
     let directory = Directory::new();
     let signed = Subject::hosts(&["127.0.0.1"]).self_signed();
     let certificate = directory.write("server.crt", &signed.certificate);

@@ -6,7 +6,7 @@ use pintle_meta::value::parse;
 use pintle_storage::etcd::Etcd;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Directory, wait_for_turn};
+use pintle_tests::{Apiserver, Directory};
 
 /// Key of the Endpoints object.
 pub(crate) const ENDPOINTS: &str = "/registry/services/endpoints/default/kubernetes";
@@ -20,8 +20,6 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(token: &str) -> Cluster {
-        wait_for_turn();
-
         let count = if pintle_skip::is_long_run() { 3 } else { 1 };
         let directory = Directory::new();
         let plan = Plan::new(count, token);

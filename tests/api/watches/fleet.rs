@@ -4,9 +4,7 @@ use pintle_testkit::eventually;
 use pintle_testkit::pki::Subject;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{
-    Apiserver, Balancer, Connection, Directory, Protocol, Reply, TOKEN, pintle, wait_for_turn,
-};
+use pintle_tests::{Apiserver, Balancer, Connection, Directory, Protocol, Reply, TOKEN, pintle};
 use std::path::{Path, PathBuf};
 
 /// Number of API servers at a time.
@@ -35,8 +33,6 @@ pub(crate) enum Loss {
 impl Fleet {
     /// Starts `members` storage members and the API servers, all with this program.
     pub(crate) async fn start(program: &Path, members: usize) -> Fleet {
-        wait_for_turn();
-
         let directory = Directory::new();
         Subject::hosts(&["127.0.0.1"]).self_signed().write(directory.path(), "server");
         let plan = Plan::new(members, "fleet");

@@ -1,7 +1,7 @@
 //! Denials of admission webhooks arrive, however the server frames them and whichever way leads to it.
 
 use super::{MEMORY, Program, add_webhook, at_url, certificates, denial, has, source};
-use crate::languages::python_with;
+use crate::languages::python;
 use pintle_tests::{Apiserver, Cluster, Directory, program};
 use std::time::Duration;
 use tokio::process::Command;
@@ -33,7 +33,7 @@ async fn python_http_server_ends_responses_with_the_connection() {
 
 #[tokio::test]
 async fn flask_redirects_and_streams() {
-    let Some(python) = python_with("flask", &source("requirements.txt")).await else { return };
+    let Some(python) = python() else { return };
     let directory = certificates();
     let webhook = Program::script(python, "flask_webhook.py", &[], &directory).await;
     check(&webhook, &directory, &["plain", "streamed"], "/review/").await;

@@ -2,7 +2,7 @@
 
 use pintle_testkit::eventually;
 use pintle_testkit::process::{Process, signal};
-use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle, wait_for_turn};
+use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
@@ -38,8 +38,6 @@ impl Cluster {
 
     /// Starts a cluster of so many processes with this command, and waits until all are ready.
     pub(crate) fn start_by(command: Command, directory: &Arc<Directory>, processes: usize) -> Cluster {
-        wait_for_turn();
-
         let parent = Process::spawn(command, directory.path().join("log"));
         let pids = BTreeMap::new();
         let addresses = BTreeMap::new();

@@ -1,6 +1,6 @@
 //! The cluster of a drill: an API server, kube-controller-manager, the operator, and a stand-in for kubelets.
 
-use crate::languages::python_with;
+use crate::languages::python;
 use pintle_meta::{Object, Value};
 use pintle_testkit::process::Process;
 use pintle_tests::{Cluster, ControlPlane, ControlPlaneServer, Directory, Implementation, TOKEN, pintle};
@@ -32,11 +32,10 @@ impl Plane {
     /// `None` after `SKIPPED`. `program` takes the place of the `pintle` of this work tree.
     pub(super) async fn start(implementation: Implementation, program: Option<&Path>) -> Option<Plane> {
         let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/drill");
-        let environment = format!("kopf-{implementation:?}-{}", program.is_some());
         if !ControlPlane::is_installed() {
             return None;
         }
-        let python = python_with(&environment, &sources.join("requirements.txt")).await?;
+        let python = python()?;
 
         let mut control_plane = ControlPlane::new().await;
         control_plane.pintle = program.map(Path::to_owned);

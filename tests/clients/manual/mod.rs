@@ -12,7 +12,7 @@ use pintle_launcher::free_address;
 use pintle_meta::Value;
 use pintle_skip::repository;
 use pintle_tests::manual::{self, Step};
-use pintle_tests::{Directory, Kubectl, pintle_chaos, program, skip, wait_for_turn};
+use pintle_tests::{Directory, Kubectl, pintle_chaos, program, skip};
 use regex::Regex;
 use shell::Shell;
 use std::fs;
@@ -48,7 +48,6 @@ async fn follow(name: &str) {
     if !programs_are_installed().await {
         return;
     }
-    wait_for_turn();
 
     let home = Directory::new();
     let pages = fs::read(repository().join("tests/clients/manual/pages.yaml")).unwrap();

@@ -7,8 +7,8 @@ use super::page::mismatch;
 use super::programs_are_installed;
 use super::shell::Shell;
 use pintle_testkit::eventually;
+use pintle_tests::Directory;
 use pintle_tests::manual::{self, Step};
-use pintle_tests::{Directory, wait_for_turn};
 use std::time::Duration;
 
 const TOUR: &str = include_str!("../../../docs/start/tour.md");
@@ -25,7 +25,6 @@ async fn every_command_shows_the_lines_of_the_page() {
         return;
     }
 
-    wait_for_turn();
     let home = Directory::new();
     let mut shell = Shell::start(&home).await;
     for step in manual::steps(TOUR) {

@@ -20,9 +20,6 @@ pub(super) async fn run(cluster: &Cluster) {
         unreachable!("the topology has four nodes")
     };
 
-    // The first call may compile the verifier, which can take longer than the certificates last.
-    pintle_tests::pintle_chaos();
-
     step("Installing three machines");
     let [init, _, kubectl] = manual::code_blocks(PAGE, "Set it up");
     run_on(first, &format!("{} --controllers --validity 3m", init.trim_end())).await;

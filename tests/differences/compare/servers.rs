@@ -11,7 +11,7 @@ use crate::{Fallible, data};
 use pintle_meta::{KubernetesVersion, Value};
 use pintle_testkit::process::Process;
 use pintle_tests::Implementation::{Pintle, Stock};
-use pintle_tests::{ControlPlane, ControlPlaneServer};
+use pintle_tests::{ControlPlane, ControlPlaneServer, newly_built_pintle};
 use std::cell::Cell;
 use std::path::PathBuf;
 
@@ -46,7 +46,8 @@ impl Servers {
         let setup = Step::all_in(&data::document(&data::path("setup.yaml"))?);
 
         let mut plane = ControlPlane::new().await;
-        plane.pintle = absolute(args.pintle.as_ref())?;
+        plane.pintle =
+            Some(absolute(args.pintle.as_ref())?.unwrap_or_else(|| newly_built_pintle().to_owned()));
         plane.kube_apiserver = absolute(args.kube_apiserver.as_ref())?;
         let version = plane.kube_apiserver_version().await;
         if let Err(error) = KubernetesVersion::parse_served(&version) {

@@ -5,7 +5,7 @@ use kube::{Client, Config};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member;
-use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue, wait_for_turn};
+use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue};
 use std::net::SocketAddr;
 
 /// Running cluster.
@@ -19,8 +19,6 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Starts all processes, and waits until they are ready.
     pub(super) async fn start() -> Cluster {
-        wait_for_turn();
-
         let directory = Directory::new();
         issue(directory.path(), &["apiserver"]);
         let (plan, storage) = member::start_single(&directory).await;

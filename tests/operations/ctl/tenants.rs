@@ -6,7 +6,7 @@ use pintle_testkit::process::Process;
 use pintle_tests::manual::{code_blocks, replace};
 use pintle_tests::member::start_single;
 use pintle_tests::program::{self, ProgramOutput};
-use pintle_tests::{ControlPlane, Directory, Kubectl, pintle, wait_for_turn};
+use pintle_tests::{ControlPlane, Directory, Kubectl, pintle};
 use std::process::Command;
 use std::time::Duration;
 
@@ -69,7 +69,6 @@ async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
     if Command::new("openssl").arg("version").output().is_err() {
         return pintle_tests::skip("install openssl");
     }
-    wait_for_turn();
 
     let [certificates, storage] = code_blocks(PAGE, "1. Start the storage");
     let [variables, enable, archiver] = code_blocks(PAGE, "2. Enable authentication");

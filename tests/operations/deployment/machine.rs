@@ -5,7 +5,7 @@ use crate::support::{probe_http, probe_https, run};
 use pintle_launcher::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::{Directory, pintle, wait_for_turn};
+use pintle_tests::{Directory, pintle};
 use regex::{Captures, Regex};
 use std::path::PathBuf;
 use std::process::Command;
@@ -40,8 +40,6 @@ pub(crate) struct Ports {
 impl Machine {
     /// Creates certificates for these hosts.
     pub(crate) async fn new(hosts: &[&str]) -> Machine {
-        wait_for_turn();
-
         let directory = Directory::new();
         let target = directory.path().to_str().unwrap();
         run(pintle(), &[&["init", "--directory", target, "--certificates-for"], hosts].concat())

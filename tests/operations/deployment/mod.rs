@@ -46,15 +46,8 @@ pub(crate) async fn can_package() -> bool {
     let can_package = notices.exists() && Path::new("/usr/share/doc/ca-certificates/copyright").exists();
     if !can_package {
         pintle_tests::skip("build packages on Debian or Ubuntu, with ca-certificates and Rust from rustup");
-        return false;
     }
-
-    // The tests are built without jemalloc, so its crates may not have been downloaded.
-    let has_crates = run(env!("CARGO"), &["fetch", "--locked", "--target=host-tuple"]).await.code == Some(0);
-    if !has_crates {
-        pintle_tests::skip("run `cargo fetch`, which needs the network");
-    }
-    has_crates
+    can_package
 }
 
 /// Whether the test runs as root; prints `SKIPPED` if not.

@@ -8,7 +8,7 @@ use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, ctl};
-use pintle_tests::{Apiserver, Cluster, Directory, wait_for_turn};
+use pintle_tests::{Apiserver, Cluster, Directory};
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
@@ -28,7 +28,6 @@ const TAB: &str = r#"{"apiVersion":"example.com/v1","kind":"Tab","metadata":{"na
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn outage_of_a_cluster_stops_only_its_resources() {
-    wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");
     let flags = ["--embedded-storage=memory", &overrides(&second, &[])];
@@ -65,7 +64,6 @@ async fn outage_of_a_cluster_stops_only_its_resources() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn server_is_ready_without_the_cluster_of_a_custom_resource() {
-    wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");
     let flag = format!("--etcd-servers-overrides=example.com/tabs#{}", second.clients[0]);
@@ -86,7 +84,6 @@ async fn server_is_ready_without_the_cluster_of_a_custom_resource() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn loss_of_events_and_leases_needs_no_restart() {
-    wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");
     let mut member = second.start(0, &directory.path().join("0"));
@@ -112,7 +109,6 @@ async fn loss_of_events_and_leases_needs_no_restart() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn controllers_work_across_clusters() {
-    wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");
     let _member = second.start(0, &directory.path().join("second"));
@@ -161,7 +157,6 @@ async fn quota_counts_leases(cluster: &mut Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn custom_resource_works_in_another_cluster_and_without_a_cache() {
-    wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");
     let _member = second.start(0, &directory.path().join("second"));
@@ -229,7 +224,6 @@ async fn orphan_of_kind_is_kept(cluster: &mut Cluster, name: &str, collection: &
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
-    wait_for_turn();
     let directory = Directory::new();
     let main = Plan::new(1, "main");
     let second = Plan::new(1, "second");
@@ -271,7 +265,6 @@ async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn objects_move_out_of_a_cluster_with_billions_of_revisions() {
-    wait_for_turn();
     let directory = Directory::new();
     let main = Plan::new(1, "main");
     let second = Plan::new(1, "second");

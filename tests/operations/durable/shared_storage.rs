@@ -6,14 +6,13 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_meta::Object;
 use pintle_meta::value::parse;
-use pintle_tests::{Apiserver, Directory, Etcd, Protocol, TOKEN, request, wait_for_turn};
+use pintle_tests::{Apiserver, Directory, Etcd, Protocol, TOKEN, request};
 
 #[tokio::test]
 async fn two_api_servers_share_etcd() {
     if !Etcd::is_installed() {
         return;
     }
-    wait_for_turn();
 
     let etcd = Etcd::start();
     let servers = format!("--etcd-servers={}", etcd.url());
@@ -23,8 +22,6 @@ async fn two_api_servers_share_etcd() {
 /// The same on the embedded storage of a third API server.
 #[tokio::test]
 async fn two_api_servers_share_embedded_storage() {
-    wait_for_turn();
-
     let directory = Directory::new();
     let owner = Apiserver::start(&[&format!("--embedded-storage={}", directory.path().display())]);
     share(&format!("--etcd-servers=unix://{}", directory.path().join("etcd.sock").display())).await;

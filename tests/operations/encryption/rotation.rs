@@ -23,7 +23,6 @@ struct Node {
 #[tokio::test]
 async fn key_is_rotated_without_a_failed_request() {
     let directory = Directory::new();
-    pintle_tests::wait_for_turn();
     let (plan, _storage) = member::start_single(&directory).await;
     let servers = format!("--etcd-servers={}", plan.clients[0]);
 

@@ -4,7 +4,7 @@
 use super::cli::{self, ALL_VALUES, chart};
 use pintle_testkit::eventually;
 use pintle_tests::program::{self, ProgramOutput};
-use pintle_tests::{Directory, Kubectl, Server, kubectl_here, wait_for_turn};
+use pintle_tests::{Directory, Kubectl, Server, kubectl_here};
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
@@ -80,7 +80,6 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
     if !cli::is_installed().await {
         return;
     }
-    wait_for_turn();
     kubectl_here!(kubectl, server);
 
     let chart = chart();
@@ -112,7 +111,6 @@ async fn second_storage_cluster_is_not_added_in_a_rolling_update() {
     if !cli::is_installed().await {
         return;
     }
-    wait_for_turn();
     kubectl_here!(kubectl, server);
 
     let chart = chart();

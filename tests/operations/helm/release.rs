@@ -8,7 +8,7 @@ use pintle_meta::Value;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::program::{self, ProgramOutput};
-use pintle_tests::{Connection, Directory, Protocol, Reply, request, wait_for_turn};
+use pintle_tests::{Connection, Directory, Protocol, Reply, request};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -34,8 +34,6 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn new() -> Cluster {
-        wait_for_turn();
-
         let node = Node::new();
         create_secrets(&node).await;
         let port = free_ports(1).unwrap()[0];

@@ -4,7 +4,7 @@ mod credentials;
 mod proxy;
 mod verify;
 
-use pintle_tests::{Directory, Server, pintle_chaos, wait_for_turn};
+use pintle_tests::{Directory, Server, pintle_chaos};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::process::Command;
@@ -14,7 +14,6 @@ const RUN_MAX: Duration = Duration::from_secs(300);
 
 /// Starts a server with its controllers, which remove namespaces.
 fn start_server() -> Server {
-    wait_for_turn();
     Server::start_with(Arc::new(Directory::new()), &["--in-memory"])
 }
 

@@ -3,7 +3,7 @@
 use super::proxy::{Fault, Proxy};
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
 use pintle_testkit::eventually;
-use pintle_tests::{Directory, Identity, Protocol, Server, program, wait_for_turn};
+use pintle_tests::{Directory, Identity, Protocol, Server, program};
 use std::io::Write;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -78,7 +78,6 @@ fn has_checked_each_kind(report: &str) -> bool {
 
 #[tokio::test]
 async fn late_events_exceed_their_limit_and_a_reported_fault_is_marked() {
-    wait_for_turn();
     let directory = Directory::new();
     let rules = directory.write_flag("--faults", "rules.yaml", "rules: [{fault: watchLag, duration: 2s}]");
     let server = Server::start_with(Arc::new(Directory::new()), &["--in-memory", &rules]);

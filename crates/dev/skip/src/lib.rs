@@ -18,6 +18,9 @@ const EXTERNAL_DATA: &str = "PINTLE_EXTERNAL_DATA";
 /// Page that says where those files are published.
 const EXTERNAL_DATA_PAGE: &str = "tests/external-data/README.md";
 
+/// Directory with the programs that `.ci/tools` installs, from the top of the repository.
+pub const TOOLS: &str = "target/tools";
+
 /// Whether randomized and soak tests run all their iterations: `PINTLE_LONG_TESTS=1`, as `cargo xtask long`
 /// sets it. The short form must cross the same limits, only less often.
 pub fn is_long_run() -> bool {
@@ -43,6 +46,20 @@ pub fn skip_optional(reason: impl Display) {
     };
     // The harness captures `eprintln!`, and shows it only for failed tests.
     std::io::stderr().write_all(line.as_bytes()).expect("stderr is open");
+}
+
+/// Path of a file that `.ci/tools` installs below `target/tools`. If it is missing, reports a skip and returns `None`.
+///
+/// # Panics
+/// Like [`skip`].
+#[track_caller]
+pub fn tool(file: &str) -> Option<PathBuf> {
+    let path = repository().join(TOOLS).join(file);
+    if !path.exists() {
+        skip(format_args!("run .ci/tools, which installs {TOOLS}/{file}"));
+        return None;
+    }
+    Some(path)
 }
 
 /// Path of a set of files that another project publishes, in `$PINTLE_EXTERNAL_DATA`. If it is missing, reports a

@@ -5,9 +5,7 @@ use super::{V1, V2, add_webhook, tab};
 use crate::fixtures::{CONFIG_MAPS, CRDS};
 use futures_util::future::join_all;
 use pintle_meta::Object;
-use pintle_tests::{
-    Apiserver, Cluster, MEMORY, Protocol, Reply, TOKEN, WebhookServer, request, wait_for_turn,
-};
+use pintle_tests::{Apiserver, Cluster, MEMORY, Protocol, Reply, TOKEN, WebhookServer, request};
 use serde_json::json;
 
 const JSON: &str = "application/json";
@@ -74,7 +72,6 @@ async fn send(cluster: &mut Cluster, case: &Case, query: &str, failures: &str) -
 
 /// Each case has its own server.
 async fn fail_reservations_of(cases: impl IntoIterator<Item = Case>) {
-    wait_for_turn();
     join_all(cases.into_iter().map(fail_each_reservation)).await;
 }
 

@@ -24,7 +24,7 @@ use super::{Verdict, count_verdicts, seeds, twins};
 use cluster::World;
 use futures_util::{StreamExt, stream};
 use pintle_testkit::random::Rng;
-use pintle_tests::{Directory, Kubectl, is_long_run, pintle, program, released, skip, wait_for_turn};
+use pintle_tests::{Directory, Kubectl, is_long_run, pintle, program, released, skip};
 use responder::Responder;
 use script::{Setting, THEMES, Theme};
 use std::ops::Range;
@@ -46,7 +46,6 @@ async fn drill(program: &Path, seeds: Range<u64>) -> Option<Vec<String>> {
         return None;
     }
 
-    wait_for_turn();
     let runs = stream::iter(seeds).map(async |seed| {
         let program = program.to_owned();
         // The start of a server blocks its thread.
