@@ -101,7 +101,7 @@ async fn requests_are_counted_by_verb_scope_and_code() {
 async fn random_requests_create_no_series() {
     let server = Apiserver::in_memory(&[]).await;
     let mut client = server.connect(Protocol::H2).await;
-    let seed = rand::random::<u64>();
+    let seed = pintle_skip::seed();
     let mut random = StdRng::seed_from_u64(seed);
     let requests_per_round = if pintle_skip::is_long_run() { 10_000 } else { 1_000 };
 

@@ -65,7 +65,7 @@ pub(super) struct Faults {
 
 /// Runs the workload and checks its recording. Returns the servers, which still run.
 pub(super) async fn run(faults: &Faults) -> Fleet {
-    let seed = variable("PINTLE_SEED").unwrap_or_else(rand::random);
+    let seed = pintle_skip::seed();
     println!("PINTLE_SEED={seed} {faults:?}");
     let mut random = StdRng::seed_from_u64(seed);
 

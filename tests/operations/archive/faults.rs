@@ -41,7 +41,7 @@ async fn restores_equal_storage_after_archivers_leaders_and_the_bucket_were_kill
     let mut archivers = [start_archiver(0), start_archiver(1)];
     archive.until(1).await;
 
-    let seed: u64 = rand::random();
+    let seed = pintle_skip::seed();
     let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
     let mut load = JoinSet::new();
     load.spawn(write(plan.storage(), lease, seed));

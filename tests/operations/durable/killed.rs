@@ -1,7 +1,7 @@
 //! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never
 //! decrease.
 //!
-//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo tests --test operations durable::killed -- --nocapture`
+//! `PINTLE_TEST_ROUNDS=30 PINTLE_SEED=7 cargo tests --test operations durable::killed -- --nocapture`
 //! kills more often, with reproducible delays.
 
 use super::{config_map, resource_version};
@@ -24,11 +24,11 @@ type Acknowledged = BTreeMap<String, u64>;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_writes_survive_every_kill() {
-    let variable = |name| std::env::var(name).ok().map(|value: String| value.parse().unwrap());
-    let seed: u64 = variable("PINTLE_TEST_SEED").unwrap_or_else(rand::random);
+    let variable = |name| std::env::var(name).ok().map(|value: String| value.parse::<u64>().unwrap());
+    let seed = pintle_skip::seed();
     let default_rounds = if pintle_skip::is_long_run() { 5 } else { 2 };
     let rounds = variable("PINTLE_TEST_ROUNDS").unwrap_or(default_rounds);
-    println!("PINTLE_TEST_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
+    println!("PINTLE_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
 
     let mut rng = StdRng::seed_from_u64(seed);
     let mut directory = Arc::new(Directory::new());

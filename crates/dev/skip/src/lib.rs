@@ -13,6 +13,9 @@ const FAIL_ON_SKIP: &str = "PINTLE_FAIL_ON_SKIP";
 /// Environment variable that selects the long form of tests.
 const LONG_TESTS: &str = "PINTLE_LONG_TESTS";
 
+/// Environment variable with the seed of all random choices of tests.
+pub const SEED: &str = "PINTLE_SEED";
+
 /// Environment variable that names the directory with the files of other projects.
 const EXTERNAL_DATA: &str = "PINTLE_EXTERNAL_DATA";
 /// Page that says where those files are published.
@@ -25,6 +28,15 @@ pub const TOOLS: &str = "target/tools";
 /// sets it. The short form must cross the same limits, only less often.
 pub fn is_long_run() -> bool {
     std::env::var_os(LONG_TESTS).is_some_and(|value| value == "1")
+}
+
+/// Seed for the random choices of a test: `PINTLE_SEED`, or else 1. `cargo verify` derives it from the commit.
+///
+/// # Panics
+/// If the variable is no number.
+pub fn seed() -> u64 {
+    let Ok(text) = std::env::var(SEED) else { return 1 };
+    text.parse().unwrap_or_else(|error| panic!("{SEED} is {text:?}: {error}"))
 }
 
 /// Reports that the current test, or the rest of it, does not run. `reason` says what to install.

@@ -3,7 +3,7 @@
 //! Each case runs at two sizes, one four times the other. valgrind counts the instructions of both, so the result does
 //! not depend on the load of the machine. The test runs itself under valgrind and is skipped without it.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
-#![allow(clippy::print_stdout, reason = "there is no test harness that prints for it")]
+#![allow(clippy::print_stdout, reason = "a failed test shows all counts")]
 
 mod cases;
 mod schemas;
@@ -11,7 +11,7 @@ mod schemas;
 use cases::Case;
 use std::hint::black_box;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 /// Maximum ratio of instructions at four times the size: enough for n log n.
 const GROWTH_MAX: f64 = 6.0;
@@ -19,18 +19,13 @@ const GROWTH_MAX: f64 = 6.0;
 /// Environment variable that is set in the measured process.
 const IS_COUNTED: &str = "PINTLE_GROWTH_IS_COUNTED";
 
-fn main() -> ExitCode {
+#[test]
+fn work_grows_less_than_quadratically() {
     if std::env::var_os(IS_COUNTED).is_some() {
-        work();
-        return ExitCode::SUCCESS;
-    }
-    if is_filtered_out() {
-        println!("the test `growth` is filtered out");
-        return ExitCode::SUCCESS;
+        return work();
     }
     if let Err(error) = Command::new("valgrind").arg("--version").output() {
-        pintle_skip::skip(format_args!("install valgrind to measure the growth of work ({error})"));
-        return ExitCode::SUCCESS;
+        return pintle_skip::skip(format_args!("install valgrind to measure the growth of work ({error})"));
     }
 
     let counts = counts();
@@ -44,14 +39,7 @@ fn main() -> ExitCode {
         println!("{verdict}: {} at {} and 4 times that: {counts:?}, {growth:.1} times", case.name, case.size);
     }
 
-    if all_pass { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-/// Whether the command selects other tests by name, as in `cargo tests watches::`.
-fn is_filtered_out() -> bool {
-    // A word after a flag may be its value, as in `--skip NAME`.
-    let filters: Vec<String> = std::env::args().skip(1).take_while(|word| !word.starts_with('-')).collect();
-    !filters.is_empty() && !filters.iter().any(|filter| "growth".contains(filter))
+    assert!(all_pass, "the work of a case grows more than {GROWTH_MAX} times");
 }
 
 fn cases() -> impl Iterator<Item = Case> {
