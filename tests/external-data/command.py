@@ -1,7 +1,7 @@
 """Prepares the external test data from checkouts of Kubernetes, cel-spec and cel-go.
 
 It never changes or removes a file that is already in OUTPUT. Its first run
-installs the parsers for protobuf and Go into target/external-data-venv.
+installs the parsers for protobuf and Go into target/tools/external-data.
 tests/external-data/README.md lists the versions to check out.
 """
 

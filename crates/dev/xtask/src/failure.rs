@@ -25,9 +25,9 @@ pub(crate) enum Failure {
     #[error("stage {stage} failed: {source}\nhelp: {advice}")]
     Stage {
         /// Name of the stage.
-        stage: &'static str,
+        stage: String,
         /// How to fix it.
-        advice: &'static str,
+        advice: String,
         /// The error.
         source: Box<Failure>,
     },

@@ -14,7 +14,7 @@ pub(crate) fn wire(check: bool) -> Outcome {
     let failed = |error| Failure::file(&out, error);
     fs::create_dir_all(&out).map_err(failed)?;
     let mut generator = cargo(&["run", "--quiet", "--package", "pintle-wiregen", "--features", "generator"]);
-    program::run_in_background(generator.arg(&out))?;
+    program::run(generator.arg(&out))?;
 
     let mut files = BTreeMap::new();
     for path in entries(&out)? {

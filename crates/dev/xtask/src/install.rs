@@ -2,7 +2,7 @@
 //!
 //! It leaves out `--locked`, as many users do, so it also shows whether the newest versions of the dependencies work.
 //!
-//! It builds all dependencies again, so it is a part of `cargo xtask long` and not of `cargo verify`.
+//! It builds all dependencies again, so only `cargo xtask long` runs it.
 
 use crate::Outcome;
 use crate::failure::Failure;

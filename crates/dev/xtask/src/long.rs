@@ -1,18 +1,15 @@
-//! `cargo xtask long`: the runs that take too long for `cargo verify`.
+//! `cargo xtask long`: the tests and the long suites at their full length, as a release needs them.
 //!
 //! Those with real servers test an optimized server. For a release, `--binary` names the one in its packages.
 
 use crate::Outcome;
-use crate::chaos;
 use crate::failure::Failure;
-use crate::install;
 use crate::package::build;
 use crate::program::{self, cargo};
-use crate::soak;
 use crate::stages::Stages;
-use crate::test_runner::SHAPES;
+use crate::suites::{chaos, cluster, soak};
+use crate::{install, releases};
 use clap::ValueEnum;
-use std::fs::File;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -41,7 +38,6 @@ impl Args {
 #[derive(Clone, Copy, ValueEnum)]
 enum Run {
     Tests,
-    Shapes,
     Install,
     Model,
     Simulation,
@@ -53,7 +49,7 @@ enum Run {
     Fuzzing,
 }
 
-/// Starts the runs one after the other, until one fails.
+/// Starts the runs one after the other.
 pub(crate) fn run(args: &Args) -> Outcome {
     let runs = if args.runs.is_empty() { Run::value_variants() } else { &args.runs };
     let minutes = args.minutes.to_string();
@@ -61,16 +57,12 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let threads = std::thread::available_parallelism().map_or(1, usize::from).to_string();
 
     let mut stages = Stages::default();
-    let outcome = runs.iter().try_for_each(|run| match run {
+    let mut start = |run: &Run| match run {
         Run::Tests => stages.run("tests", "run the failed test alone, with PINTLE_LONG_TESTS=1", || {
+            releases::build_missing()?;
             // With jemalloc, which `cargo verify` leaves out.
             program::run(cargo(&["test", "--workspace"]).env("PINTLE_LONG_TESTS", "1"))
         }),
-        Run::Shapes => stages.run(
-            "shapes",
-            "run the failed test alone: `PINTLE_TEST_SHAPE=SHAPE cargo tests NAME`",
-            || SHAPES.iter().try_for_each(|shape| program::run(&mut cargo(&["tests", "--shape", shape]))),
-        ),
         Run::Install => {
             let advice = "run the printed command; dependencies may need an exact version";
             stages.run("install", advice, || install::run(&install::Args::default()))
@@ -90,21 +82,19 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Run::Chaos => {
             let advice = "run the printed command again with the printed `--seed`";
 
-            stages.run("chaos", advice, || chaos::run_long(&args.server()?, &minutes))?;
-            stages.run("small disks", advice, || chaos::run_with_small_disks(&args.server()?, &minutes))?;
+            stages.run("chaos", advice, || chaos::run_long(&args.server()?, &minutes));
+            stages.run("small disks", advice, || chaos::run_with_small_disks(&args.server()?, &minutes));
             stages.run("upgrade", advice, || chaos::run_with_upgrade(&args.server()?, &minutes))
         }
         Run::Soak => stages.run("soak", "see docs/operations/soak-test.md", || {
             soak::run_long(&args.server()?, args.minutes)
         }),
         Run::Cluster => stages.run("cluster", "see tests/cluster/README.md", || {
-            if !can_run_nodes() {
-                return Err(Failure::Missing("root and cgroup v1, for `cargo cluster`".to_owned()));
-            }
+            cluster::check_machine()?;
             let server = args.server()?;
+            releases::build_missing()?;
 
-            // The variable permits the build of an earlier release.
-            program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server).env("PINTLE_LONG_TESTS", "1"))
+            program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server))
         }),
         Run::Differences => {
             stages.run("differences", "run the printed command, which replays the case", || {
@@ -121,12 +111,9 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Run::Fuzzing => stages.run("fuzzing", "see tests/fuzz/README.md", || {
             program::run(Command::new("tests/fuzz/run").arg(&seconds))
         }),
-    });
-    print!("\n{}", stages.table());
-    outcome
-}
-
-fn can_run_nodes() -> bool {
-    // Only cgroup v1 has this file, and only root may write to it.
-    File::options().write(true).open("/sys/fs/cgroup/memory/tasks").is_ok()
+    };
+    for run in runs {
+        start(run);
+    }
+    stages.finish()
 }

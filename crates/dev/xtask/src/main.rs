@@ -1,9 +1,7 @@
 //! Developer commands: `cargo xtask --help`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
-mod benchmarks;
 mod catalog;
-mod chaos;
 mod failure;
 mod file;
 mod generated;
@@ -12,9 +10,9 @@ mod install;
 mod long;
 mod package;
 mod program;
-mod soak;
+mod releases;
 mod stages;
-mod test_runner;
+mod suites;
 mod upstream_diff;
 mod verify;
 mod version;
@@ -34,6 +32,11 @@ struct Command {
 
 #[derive(Subcommand)]
 enum Task {
+    /// Build the program of an earlier release into target/releases, for the tests of upgrades
+    BuildRelease {
+        /// The release's commit, such as 30f378b
+        commit: String,
+    },
     /// Generate the tables of built-in resources from a checkout of Kubernetes
     Catalog(catalog::Args),
     /// Write a container image in the OCI image layout; needs neither a base image nor network access
@@ -54,12 +57,10 @@ enum Task {
     Profile(package::profile::Args),
     /// Check that this commit can be released, and build its packages; publishes nothing
     Release(package::Args),
-    /// Run the quick tests, which need only Rust and a C compiler
-    #[command(override_usage = "cargo tests [--all | --second-tier | ARGUMENTS...]")]
-    Tests(test_runner::Args),
     /// List what changed between two checkouts of Kubernetes, beside our code that follows it
     UpstreamDiff(upstream_diff::Args),
-    /// Run the checks of CI, except `.ci/lint` and `cargo cluster`; does not change the work tree
+    /// Run format, clippy, and the tests that the changed files can affect; does not change the work tree
+    #[command(override_usage = "cargo verify [OPTIONS] [NAMES]...")]
     Verify(verify::Args),
     /// Set the version of the crates, the chart, the image and the packages
     Version(version::Args),
@@ -73,15 +74,15 @@ enum Task {
 
 fn main() -> ExitCode {
     let outcome = enter_repository_root().and_then(|()| match Command::parse().task {
+        Task::BuildRelease { commit } => releases::build(&commit),
         Task::Catalog(args) => catalog::run(&args),
         Task::Image(args) => package::image(&args),
         Task::Install(args) => install::run(&args),
-        Task::Instructions { record } => benchmarks::instructions(record),
+        Task::Instructions { record } => suites::benchmarks::instructions(record),
         Task::Long(args) => long::run(&args),
         Task::Package(args) => package::all(&args),
         Task::Profile(args) => package::profile::record(&args),
         Task::Release(args) => package::release(&args),
-        Task::Tests(args) => test_runner::run(&args),
         Task::UpstreamDiff(args) => upstream_diff::run(&args),
         Task::Verify(args) => verify::run(&args),
         Task::Version(args) => version::run(&args),

@@ -12,17 +12,6 @@ pub(crate) fn cargo(words: &[&str]) -> Command {
     command
 }
 
-/// Builds all targets of the workspace, tests included, with clippy as the compiler: one build is both lint and test
-/// build. Clippy warnings are errors.
-pub(crate) fn build_all() -> Outcome {
-    run(linting(&mut cargo(&["build", "--quiet", "--no-default-features", "--workspace", "--all-targets"])))
-}
-
-/// Compiles the workspace with clippy, as `cargo clippy` does, so that the results of [`build_all`] are reused.
-pub(crate) fn linting(cargo: &mut Command) -> &mut Command {
-    cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__")
-}
-
 /// Path of the server under test, in the same directory as this program.
 ///
 /// # Errors
@@ -47,24 +36,6 @@ pub(crate) fn built(name: &str) -> Result<PathBuf, Failure> {
 pub(crate) fn run(command: &mut Command) -> Outcome {
     let status = command.stdin(Stdio::null()).status().map_err(|error| failure(command, error))?;
     if status.success() { Ok(()) } else { Err(failure(command, format!("failed: {status}"))) }
-}
-
-/// Runs a command on the CPU time that other programs leave. Its output is printed in one piece when it ends.
-///
-/// # Errors
-/// Same as [`run`]. The error has the output.
-pub(crate) fn run_in_background(command: &Command) -> Outcome {
-    let mut nice = Command::new("nice");
-    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
-    nice.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
-
-    let output = output(&mut nice)?;
-    let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-    if !output.status.success() {
-        return Err(failure(command, format!("failed: {}\n{printed}", output.status)));
-    }
-    print!("{printed}");
-    Ok(())
 }
 
 /// Runs a command and captures its output. The exit status is not checked.

@@ -1,68 +1,96 @@
-//! Stages of a long command, with their durations. The error of a failed stage says how to fix it.
+//! Stages of a long command, with their durations. A failed stage does not stop the later ones.
 
 use crate::Outcome;
 use crate::failure::Failure;
 use std::time::{Duration, Instant};
 
-/// Finished stages: name, duration, result.
+/// The stages that have ended.
 #[derive(Default)]
-pub(crate) struct Stages(Vec<(&'static str, Duration, String)>);
+pub(crate) struct Stages(Vec<Stage>);
+
+struct Stage {
+    name: String,
+    took: Duration,
+    /// Time that it should take on two cores. A slow machine fails no stage, so this is only printed.
+    budget: Option<Duration>,
+    /// How to fix a failure.
+    advice: String,
+    outcome: Outcome,
+}
 
 impl Stages {
-    /// Runs a stage; `advice` is the hint of its error.
-    ///
-    /// # Errors
-    /// [`Failure::Stage`].
-    pub(crate) fn run(
+    /// Runs a stage, and returns whether it has succeeded. `advice` says how to fix a failure.
+    pub(crate) fn run(&mut self, name: &str, advice: &str, work: impl FnOnce() -> Outcome) -> bool {
+        self.add(name, None, advice, work)
+    }
+
+    /// Like [`Stages::run`], for a stage with a budget.
+    pub(crate) fn run_within(
         &mut self,
-        stage: &'static str,
-        advice: &'static str,
+        name: &str,
+        budget: Duration,
+        advice: &str,
         work: impl FnOnce() -> Outcome,
-    ) -> Outcome {
-        println!("=== {stage}");
-        let begun = now();
-        let (result, outcome) = match work() {
-            Ok(()) => ("ok".to_owned(), Ok(())),
-            Err(failure) if failure.is_skip() => {
-                println!("SKIPPED: {failure}");
-                (format!("SKIPPED: {failure}"), Ok(()))
-            }
-            Err(failure) => ("FAILED".to_owned(), Err(failure)),
-        };
-
-        self.0.push((stage, begun.elapsed(), result));
-        outcome.map_err(|source| Failure::Stage { stage, advice, source: Box::new(source) })
+    ) -> bool {
+        self.add(name, Some(budget), advice, work)
     }
 
-    /// Runs two series of stages at the same time, and waits for both.
+    fn add(
+        &mut self,
+        name: &str,
+        budget: Option<Duration>,
+        advice: &str,
+        work: impl FnOnce() -> Outcome,
+    ) -> bool {
+        println!("=== {name}");
+        let begun = now();
+        let outcome = work();
+        let has_succeeded = outcome.is_ok();
+
+        let (name, advice) = (name.to_owned(), advice.to_owned());
+        self.0.push(Stage { name, took: begun.elapsed(), budget, advice, outcome });
+        has_succeeded
+    }
+
+    /// Prints the table of stages.
     ///
     /// # Errors
-    /// The error of `foreground`, or else that of `background`. The table shows both.
-    pub(crate) fn run_together(
-        &mut self,
-        foreground: impl FnOnce(&mut Stages) -> Outcome,
-        background: fn(&mut Stages) -> Outcome,
-    ) -> Outcome {
-        let mut background_stages = Stages::default();
-        let outcome = std::thread::scope(|scope| {
-            let thread = scope.spawn(|| background(&mut background_stages));
-            let foreground_outcome = foreground(self);
-            let background_outcome = thread.join().expect("a stage does not panic");
-            foreground_outcome.and(background_outcome)
+    /// The errors of all failed stages.
+    pub(crate) fn finish(self) -> Outcome {
+        print!("\n{}", self.table());
+        let failures = self.0.into_iter().filter_map(|Stage { name, advice, outcome, .. }| {
+            let failure = outcome.err().filter(|failure| !failure.is_skip())?;
+            Some(Failure::Stage { stage: name, advice, source: Box::new(failure) })
         });
-
-        for (stage, took, result) in background_stages.0 {
-            self.0.push((stage, took, format!("{result}, in the background")));
-        }
-        outcome
+        Failure::all(failures.collect())
     }
 
-    /// Table of durations.
-    pub(crate) fn table(&self) -> String {
-        let line = |(stage, took, result): &(&str, Duration, String)| {
-            format!("{stage:12} {:7.1} s  {result}\n", took.as_secs_f64())
+    fn table(&self) -> String {
+        let total: Duration = self.0.iter().map(|stage| stage.took).sum();
+        let rows: String = self.0.iter().map(Stage::row).collect();
+        format!(
+            "{:20} {:>7} {:>7}  result\n{rows}{:20} {:5} s\n",
+            "stage",
+            "time",
+            "budget",
+            "all",
+            total.as_secs()
+        )
+    }
+}
+
+impl Stage {
+    fn row(&self) -> String {
+        let budget = self.budget.map(|budget| format!("{} s", budget.as_secs())).unwrap_or_default();
+        let result = match &self.outcome {
+            Ok(()) if self.budget.is_some_and(|budget| self.took > budget) => {
+                "ok, but over its budget".to_owned()
+            }
+            Ok(()) => "ok".to_owned(),
+            Err(failure) if failure.is_skip() => format!("SKIPPED: {failure}"),
+            Err(_) => "FAILED".to_owned(),
         };
-        self.0.iter().map(line).collect()
+        format!("{:20} {:5} s {budget:>7}  {result}\n", self.name, self.took.as_secs())
     }
 }
 
@@ -76,27 +104,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failure_in_the_background_fails_the_run() {
+    fn all_stages_run_and_all_failures_are_reported() {
         let mut stages = Stages::default();
-        let outcome = stages.run_together(
-            |stages| stages.run("tests", "", || Ok(())),
-            |stages| stages.run("model", "", || Err(Failure::Found("a violation".into()))),
-        );
+        assert!(!stages.run("format", "run `cargo fmt`", || Err(Failure::Found("a space".into()))));
+        assert!(stages.run("build", "", || Ok(())));
+        assert!(!stages.run("lint", "fix it", || Err(Failure::Found("a warning".into()))));
 
-        assert!(outcome.unwrap_err().to_string().starts_with("stage model failed"));
-        assert!(stages.table().ends_with("FAILED, in the background\n"));
+        let table = stages.table();
+        let results: Vec<_> = table.lines().filter_map(|line| line.split_whitespace().last()).collect();
+        assert_eq!(results, ["result", "FAILED", "ok", "FAILED", "s"]);
+
+        let expected =
+            "stage format failed: a space\nhelp: run `cargo fmt`\nstage lint failed: a warning\nhelp: fix it";
+        assert_eq!(stages.finish().unwrap_err().to_string(), expected);
     }
 
     #[test]
-    fn error_contains_stage_and_hint() {
-        let mut stages = Stages::default();
-        stages.run("format", "run `cargo fmt`", || Ok(())).unwrap();
-        let failure = stages.run("lint", "fix it", || Err(Failure::Found("a warning".into()))).unwrap_err();
-        assert_eq!(failure.to_string(), "stage lint failed: a warning\nhelp: fix it");
+    fn stage_over_its_budget_is_marked_and_does_not_fail() {
+        let (took, budget) = (Duration::from_secs(301), Some(Duration::from_secs(300)));
+        let stages = Stages(vec![Stage {
+            name: "logic".into(),
+            took,
+            budget,
+            advice: String::new(),
+            outcome: Ok(()),
+        }]);
 
-        let table = stages.table();
-        let words: Vec<_> = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>()).collect();
-        assert_eq!((words[0][0], words[0][3]), ("format", "ok"));
-        assert_eq!((words[1][0], words[1][3]), ("lint", "FAILED"));
+        assert!(stages.table().contains("301 s   300 s  ok, but over its budget\n"), "{}", stages.table());
+        assert!(stages.finish().is_ok());
     }
 }

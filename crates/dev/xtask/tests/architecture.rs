@@ -3,9 +3,8 @@
 
 use pintle_skip::repository;
 use regex::Regex;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 
 const PAGE: &str = include_str!("../../../../ARCHITECTURE.md");
 
@@ -15,25 +14,35 @@ fn groups() -> Vec<&'static str> {
     row.captures_iter(PAGE).map(|row| row.get(1).unwrap().as_str()).collect()
 }
 
-/// The row of the group that has this path. `None` is above all rows, for a path outside of `crates/`.
-fn row_of(path: &str) -> Option<usize> {
-    let crates = repository().join("crates");
-    groups().iter().position(|group| Path::new(path).starts_with(crates.join(group)))
+/// The manifests in a directory and below it.
+fn manifests(directory: &Path) -> Vec<String> {
+    let entries = directory.read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let below = entries.filter(|path| path.is_dir()).flat_map(|path| manifests(&path));
+    let own = directory.join("Cargo.toml");
+    below.chain(own.exists().then(|| std::fs::read_to_string(own).unwrap())).collect()
 }
 
 #[test]
 fn each_group_imports_only_from_those_below_it() {
-    let output =
-        Command::new(env!("CARGO")).args(["metadata", "--no-deps", "--format-version=1"]).output().unwrap();
-    let metadata = pintle_meta::value::parse(&output.stdout).unwrap();
+    let name = Regex::new(r#"(?m)^name = "(.*)""#).unwrap();
+    let mut packages = BTreeMap::new();
+    for (row, group) in groups().into_iter().enumerate() {
+        for manifest in manifests(&repository().join("crates").join(group)) {
+            packages.insert(name.captures(&manifest).unwrap()[1].to_owned(), (row, manifest.clone()));
+        }
+    }
 
+    let import = Regex::new(r"(?m)^pintle[\w-]*").unwrap();
     let mut imports = 0;
-    for package in metadata.items_at(&["packages"]) {
-        for dependency in package.items_at(&["dependencies"]) {
-            let Some(path) = dependency["path"].as_str() else { continue };
-            let is_downward = row_of(path) >= row_of(package.text_at(&["manifest_path"]));
-            let is_for_tests = dependency.text_at(&["kind"]) == "dev";
-            assert!(is_downward || is_for_tests, "{} must not import {path}", package.text_at(&["name"]));
+    for (package, (row, manifest)) in &packages {
+        let tables = manifest.split("\n[").filter(|table| {
+            let heading = table.lines().next().unwrap_or_default();
+            heading.ends_with("dependencies]") && !heading.ends_with("dev-dependencies]")
+        });
+        for imported in tables.flat_map(|table| import.find_iter(table)).map(|found| found.as_str()) {
+            // A package outside of `crates/` is above all rows.
+            let is_downward = packages.get(imported).is_some_and(|(imported_row, _)| imported_row >= row);
+            assert!(is_downward, "{package} must not import {imported}");
             imports += 1;
         }
     }

@@ -2,17 +2,22 @@
 
 use crate::Outcome;
 use crate::program::{self, cargo};
+use crate::verify::Gate;
 use std::path::Path;
-use std::process::Command;
 
 /// It judges only counts, which follow from the rounds whatever the speed of the machine.
 /// Resident memory, the disk and times are too noisy for so short a run.
-pub(crate) fn run_briefly() -> Outcome {
-    let mut load = Command::new(program::built("pintle-load")?);
-    load.args(["soak", "--rounds=48", "--rate=1.5", "--judge=descriptors,tasks,series"]);
+pub(super) fn of_processes(gate: &Gate) -> Outcome {
+    let mut load =
+        gate.built("pintle-load", "soak --rounds=48 --rate=1.5 --judge=descriptors,tasks,series")?;
     // Counts have no cycle. Failed requests are repeated, and one that keeps failing still ends the run.
     load.args(["--cycle-seconds=0", "--allow-errors"]);
     program::run(load.arg("--pintle").arg(program::server()?))
+}
+
+/// A fixed virtual time, in which storage is compacted seven times. This run also judges memory.
+pub(super) fn simulated(gate: &Gate) -> Outcome {
+    program::run(&mut gate.built("pintle-simulation", "--soak=0.6 --members=1 --seed=1 --minutes=60")?)
 }
 
 /// Uses the optimized build at `server`. The simulation ends after 30 days or `minutes`.
