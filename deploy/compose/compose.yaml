@@ -1,7 +1,7 @@
 # Cluster of three storage members and two API servers on one machine. docs/install/compose.md has the steps to start it.
 
 x-member: &member
-  image: &image pintle:0.5.0
+  image: &image pintle:0.6.0
   command: [storage]
   restart: unless-stopped
   stop_grace_period: 95s

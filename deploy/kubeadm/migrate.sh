@@ -132,7 +132,7 @@ switch_to() {
     mv "$file.new" "$file"
 }
 
-# minor_version IMAGE: 1.36 for the tags v1.36.2 and v1.36.2_pintle.0.5.0.
+# minor_version IMAGE: 1.36 for the tags v1.36.2 and v1.36.2_pintle.0.6.0.
 minor_version() {
     local name=${1%@*}
     if [[ ${name##*/} =~ :v?(1\.[0-9]+)(\.|$) ]]; then

@@ -37,7 +37,7 @@ spec:
     # How far back undo reaches. Deleted Secrets stay on the disk for that long. etcd ignores the variable, but would reject a flag.
     - {name: ETCD_HISTORY_RETENTION, value: 24h}
     # kubeadm reads the version of etcd from the tag.
-    image: pintle:3.6.5-0_pintle.0.5.0
+    image: pintle:3.6.5-0_pintle.0.6.0
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

@@ -44,7 +44,7 @@ spec:
     - --tls-cert-file=/etc/kubernetes/pki/apiserver.crt
     - --tls-private-key-file=/etc/kubernetes/pki/apiserver.key
     # kubeadm reads the version of the cluster from the tag.
-    image: pintle:v1.36.2_pintle.0.5.0
+    image: pintle:v1.36.2_pintle.0.6.0
     imagePullPolicy: IfNotPresent
     # Without the check of the storage, which a restart of this server does not repair.
     livenessProbe:

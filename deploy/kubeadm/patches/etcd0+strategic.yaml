@@ -5,7 +5,7 @@ spec:
     env:
     - {name: ETCD_HISTORY_RETENTION, value: 24h}
     # kubeadm reads the version of etcd from the tag.
-    image: pintle:3.6.5-0_pintle.0.5.0
+    image: pintle:3.6.5-0_pintle.0.6.0
     securityContext:
       runAsUser: 0
     startupProbe:

@@ -3,7 +3,7 @@ spec:
   containers:
   - name: kube-apiserver
     # The tag selects the Kubernetes version, and kubeadm reads the version of the cluster from it.
-    image: pintle:v1.36.2_pintle.0.5.0
+    image: pintle:v1.36.2_pintle.0.6.0
     livenessProbe:
       httpGet:
         path: /livez?exclude=etcd
