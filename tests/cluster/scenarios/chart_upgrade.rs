@@ -5,11 +5,8 @@ use super::chart::{PAGE, Release};
 use crate::cluster::Cluster;
 use crate::files;
 use crate::progress::step;
-use pintle_skip::releases::PREVIOUS_RELEASE;
+use pintle_skip::releases::{PREVIOUS_RELEASE, PREVIOUS_VERSION};
 use pintle_tests::{Directory, manual};
-
-/// Version of the release from which the chart is upgraded.
-const PREVIOUS_VERSION: &str = "0.4.0";
 
 /// The default numbers of replicas.
 const MEMBERS: usize = 3;
@@ -54,7 +51,7 @@ async fn import_earlier_release(cluster: &Cluster) {
     step(&format!("Importing the release {commit}"));
     let directory = Directory::on_disk();
     let binary = pintle_tests::released(commit, &directory)
-        .unwrap_or_else(|| panic!("set PINTLE_RELEASES, or PINTLE_LONG_TESTS=1 to build {commit}"));
+        .unwrap_or_else(|| panic!("set PINTLE_RELEASES, or run `cargo xtask build-release {commit}`"));
 
     let output = files::shared().join("earlier");
     files::build_image(&binary, "earlier", &output).await.unwrap_or_else(|error| panic!("{error}"));

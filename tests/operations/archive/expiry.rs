@@ -68,13 +68,23 @@ async fn history_with_several_snapshots_expires() {
 /// Release 0.4 has not recorded its retention.
 #[tokio::test]
 async fn files_of_release_0_4_0_expire_after_a_day() {
+    assert_history_expires_after("dd422fa", "86400s").await;
+}
+
+/// They were written with a retention of 876,000 hours.
+#[tokio::test]
+async fn packs_of_release_0_5_0_expire_by_their_recorded_retention() {
+    assert_history_expires_after("30f378b", "3153600000s").await;
+}
+
+async fn assert_history_expires_after(release: &str, retention: &str) {
     let directory = Directory::new();
-    formats::unpack("dd422fa", "history.tar.gz", &directory);
+    formats::unpack(release, "history.tar.gz", &directory);
     let data = directory.path().join(Plan::name(0));
 
     let member = Plan::new(1, "history").start_with(0, &data, &[]);
     eventually!(member.log().contains(EXPIRES), "the member ignores its history").await;
-    assert!(member.log().contains("86400s"), "{}", member.log());
+    assert!(member.log().contains(retention), "{}", member.log());
 }
 
 #[tokio::test]

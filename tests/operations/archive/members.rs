@@ -139,8 +139,17 @@ async fn history_is_whole_after_an_upgrade_and_a_downgrade() {
 
 #[tokio::test]
 async fn history_in_the_files_of_release_0_4_0_is_continued() {
+    assert_history_is_continued("dd422fa").await;
+}
+
+#[tokio::test]
+async fn history_in_the_packs_of_release_0_5_0_is_continued() {
+    assert_history_is_continued("30f378b").await;
+}
+
+async fn assert_history_is_continued(release: &str) {
     let directory = Directory::new();
-    formats::unpack("dd422fa", "history.tar.gz", &directory);
+    formats::unpack(release, "history.tar.gz", &directory);
     let members = Members { plan: Plan::new(1, "history"), directory };
 
     // The files get older each day, but must not expire.

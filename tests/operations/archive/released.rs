@@ -1,4 +1,4 @@
-//! The archives of releases 0.2.0 to 0.4.0 can be restored and continued. `../releases/data/README.md` describes them.
+//! The archives of releases 0.2.0 to 0.5.0 can be restored and continued. `../releases/data/README.md` describes them.
 
 use super::Archive;
 use crate::releases::formats::{self, KEYS};
@@ -7,7 +7,7 @@ use pintle_storage::Storage;
 use pintle_tests::Directory;
 use pintle_tests::member::Plan;
 
-const RELEASES: [&str; 3] = ["77a1644", "df989f4", "dd422fa"];
+const RELEASES: [&str; 4] = ["77a1644", "df989f4", "dd422fa", "30f378b"];
 
 fn unpack_archive(release: &str, directory: &Directory) -> Archive {
     formats::unpack(release, "archive.tar.gz", directory);

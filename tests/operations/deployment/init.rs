@@ -134,7 +134,7 @@ async fn published_digest_follows_a_reloaded_file() {
 }
 
 #[tokio::test]
-async fn directory_of_the_last_release_keeps_its_keys_and_gets_no_backups() {
+async fn directory_of_release_0_4_keeps_its_keys_and_gets_no_backups() {
     let directory = Directory::new();
     let Some(released) = pintle_tests::released("dd422fa", &directory) else { return };
     run(released, &["init", "10.0.0.1", &directory.flag("--directory", "cluster")]).await.assert_success();
@@ -147,4 +147,26 @@ async fn directory_of_the_last_release_keeps_its_keys_and_gets_no_backups() {
     // The servers of that release have no revocation list, and the new bundle must know that.
     let cluster = pintle_meta::value::parse(read("cluster.json").as_bytes()).unwrap();
     assert!(cluster.texts_at(&["issued", "--client-crl-file"]).any(|digest| digest == "unset"));
+}
+
+#[tokio::test]
+async fn directory_of_release_0_5_keeps_its_keys_and_its_settings() {
+    let directory = Directory::new();
+    let Some(released) = pintle_tests::released("30f378b", &directory) else { return };
+    let init = ["init", "127.0.0.1", "--controllers", &directory.flag("--directory", "cluster")];
+    run(released, &init).await.assert_success();
+    let read = |name: &str| fs::read_to_string(directory.path().join("cluster").join(name)).unwrap();
+    let kept = ["pki/ca.key", "pki/sa.key", "pki/archive.key", "encryption.yaml", "admin.conf"];
+    let before = kept.map(read);
+    let settings = || {
+        let cluster = pintle_meta::value::parse(read("cluster.json").as_bytes()).unwrap();
+        ["id", "machines", "membership", "kubernetesVersion", "hasControllers", "installation", "backups"]
+            .map(|field| cluster.get(field).unwrap().clone())
+    };
+    let settings_before = settings();
+
+    // It also reads the bundle of that release, and fails if it can't.
+    assert!(command(&directory, "init").await.assert_success().contains("stay on each machine"));
+    assert_eq!(kept.map(read), before);
+    assert_eq!(settings(), settings_before);
 }

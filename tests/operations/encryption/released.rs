@@ -15,7 +15,7 @@ const TEST_KEY: &str = "test-key";
 // The plugin has to respond while this thread waits for the server to listen.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn values_that_releases_encrypted_are_read() {
-    for release in ["f0955a3", "77a1644", "df989f4", "dd422fa"] {
+    for release in ["f0955a3", "77a1644", "df989f4", "dd422fa", "30f378b"] {
         assert_values_are_read(release).await;
     }
 }

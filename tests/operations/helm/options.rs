@@ -4,6 +4,7 @@ use super::cli::{self, ALL_VALUES, find, template};
 use super::pods::{Pod, template_of};
 use crate::releases::fixture;
 use pintle_meta::{Object, Value};
+use pintle_skip::releases::{PREVIOUS_RELEASE, PREVIOUS_VERSION};
 
 const APISERVER: (&str, &str) = ("Deployment", "pintle-apiserver");
 const STORAGE: (&str, &str) = ("StatefulSet", "pintle-storage");
@@ -137,13 +138,13 @@ async fn previous_release_has_all_flags_that_it_gets() {
         return;
     }
 
-    let commands = std::fs::read_to_string(fixture("dd422fa", "commands.txt")).unwrap();
-    let objects = template(&["--set=apiserver.imageTag=0.4.0"]).await;
+    let commands = std::fs::read_to_string(fixture(PREVIOUS_RELEASE, "commands.txt")).unwrap();
+    let objects = template(&[&format!("--set=apiserver.imageTag={PREVIOUS_VERSION}")]).await;
 
     let arguments = container(&objects, APISERVER).texts_at(&["args"]);
     for argument in arguments.filter(|argument| argument.starts_with("--")) {
         let flag = argument.split('=').next().unwrap();
-        assert!(commands.contains(&format!("pintle apiserver {flag}\n")), "0.4.0 lacks {flag}");
+        assert!(commands.contains(&format!("pintle apiserver {flag}\n")), "{PREVIOUS_VERSION} lacks {flag}");
     }
 }
 

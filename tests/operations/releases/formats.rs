@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 /// Directories in `formats/` of cluster versions 1 and 2. Each also has a lease without keys.
 const EARLY_WRITERS: [&str; 2] = ["82dc5ff", "f0955a3"];
-/// Those of version 3, by the program that wrote them: the first build with that version, 0.2.0, 0.3.0 and 0.4.0.
-const WRITERS: [&str; 4] = ["3", "77a1644", "df989f4", "dd422fa"];
+/// Those of version 3, by the program that wrote them: the first build with that version, and 0.2.0 to 0.5.0.
+const WRITERS: [&str; 5] = ["3", "77a1644", "df989f4", "dd422fa", "30f378b"];
 
 /// The first 30 are in the snapshot, and the others in the log.
 pub(crate) const KEYS: usize = 40;

@@ -29,7 +29,7 @@ fn releases() -> Vec<String> {
     let directories = entries.filter(|entry| entry.path().is_dir());
     let mut releases: Vec<_> = directories.map(|entry| entry.file_name().into_string().unwrap()).collect();
 
-    assert!(releases.len() >= 6, "only {releases:?}");
+    assert!(releases.len() >= 7, "only {releases:?}");
     releases.sort();
     releases
 }

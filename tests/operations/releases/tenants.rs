@@ -12,12 +12,14 @@ use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
 use std::time::Duration;
 
-/// The releases with users: 0.3.0 and 0.4.0.
-const WRITERS: [&str; 2] = ["df989f4", "dd422fa"];
+/// The releases with users: 0.3.0 to 0.5.0.
+const WRITERS: [&str; 3] = ["df989f4", "dd422fa", "30f378b"];
 /// Limit of each tenant, in bytes.
 const LIMIT: usize = 10_000;
 /// The tenants in the files of the release.
 const STORED_TENANTS: [&str; 2] = ["blue", "green"];
+/// Subject of the tenant `red` in the files of 0.5.0. It has an ID, because a removed tenant had its name.
+const SUBJECT_OF_RED: &str = "/O=pintle:tenant:981c318dbc1e3abf/CN=red";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_are_upgraded_and_downgraded() {
@@ -66,7 +68,7 @@ async fn members_are_upgraded_and_downgraded() {
 }
 
 #[tokio::test]
-async fn name_is_used_again_only_when_all_members_are_upgraded() {
+async fn name_is_used_again_during_an_upgrade_and_keeps_its_id() {
     let directory = Directory::new();
     let Some(old) = released(PREVIOUS_RELEASE, &directory) else { return };
     let plan = Plan::new(2, "tenants");
@@ -80,17 +82,17 @@ async fn name_is_used_again_only_when_all_members_are_upgraded() {
         plan.ctl(line).await.assert_success();
     }
 
-    let add = "tenant add blue --no-certificate --allow-open-peer-urls";
-    for line in [add, "tenant remove blue --yes"] {
+    for line in ["tenant add blue --no-certificate --allow-open-peer-urls", "tenant remove blue --yes"] {
         run_as("root", &plan.clients[1], line).await.assert_success();
     }
-    run_as("root", &plan.clients[0], add).await.assert_failure("would accept its certificates");
+    let subject = required_subject(&plan.clients[0], "blue").await;
+    assert!(subject.starts_with("/O=pintle:tenant:"), "{subject}");
+    assert_eq!(required_subject(&plan.clients[1], "blue").await, subject);
 
     behind.stop().await;
     let _second = start(pintle(), 1);
     wait_until_healthy(&plan.clients.join(",")).await;
-    let added = run_as("root", &plan.clients[0], add).await;
-    assert!(added.code == Some(0) && added.stderr.contains("/O=pintle:tenant:"), "{added:#?}");
+    assert_eq!(required_subject(&plan.clients[1], "blue").await, subject);
 }
 
 #[tokio::test]
@@ -104,7 +106,7 @@ async fn data_directory_opens() {
             std::fs::remove_dir_all(data.join("state")).unwrap();
         }
 
-        assert_has_stored_tenants(&Plan::new(1, "formats"), &data).await;
+        assert_has_stored_tenants(writer, &Plan::new(1, "formats"), &data).await;
     }
 }
 
@@ -125,10 +127,10 @@ async fn assert_backup_is_restored(writer: &str) {
     let member = ["--name", &Plan::name(0), "--initial-advertise-peer-urls", &plan.peers[0]];
     ctl(&[&restore[..], &member, &["--initial-cluster-token", plan.token()]].concat()).await.assert_success();
 
-    assert_has_stored_tenants(&plan, &data).await;
+    assert_has_stored_tenants(writer, &plan, &data).await;
 }
 
-async fn assert_has_stored_tenants(plan: &Plan, data: &Path) {
+async fn assert_has_stored_tenants(writer: &str, plan: &Plan, data: &Path) {
     let _member = plan.start_with(0, data, &[]);
     let endpoint = &plan.clients[0];
     wait_until_healthy(endpoint).await;
@@ -138,6 +140,20 @@ async fn assert_has_stored_tenants(plan: &Plan, data: &Path) {
     }
     let statuses = json_output(run_as("root", endpoint, "endpoint status -w json").await);
     assert_eq!(statuses[0]["Status"]["clusterVersion"], 4);
+
+    if writer == "30f378b" {
+        assert_eq!(required_subject(endpoint, "red").await, SUBJECT_OF_RED);
+    }
+}
+
+/// Adds a tenant with the name of a removed one, unless it exists. Returns the subject that its certificates need.
+async fn required_subject(endpoint: &str, name: &str) -> String {
+    let add = format!("tenant add {name} --no-certificate --allow-open-peer-urls");
+    let added = run_as("root", endpoint, &add).await;
+    assert_eq!(added.code, Some(0), "{added:#?}");
+
+    let subject = added.stderr.split_whitespace().find(|word| word.starts_with("/O="));
+    subject.unwrap_or_else(|| panic!("no subject in {added:#?}")).to_owned()
 }
 
 /// Adds a tenant with a password and one key.

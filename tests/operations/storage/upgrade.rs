@@ -58,9 +58,8 @@ async fn members_are_upgraded_and_downgraded() {
     plan.ctl("endpoint hashkv").await.assert_success();
 }
 
-/// The previous release begins at version 0, where it can't store checkpoints of leases.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn previous_release_learns_the_version_of_a_new_cluster_from_its_log() {
+async fn previous_release_rebuilds_a_new_cluster_from_its_log() {
     let directory = Directory::new();
     let Some(old) = released(PREVIOUS_RELEASE, &directory) else { return };
     let plan = Plan::new(1, "founded");
@@ -72,38 +71,41 @@ async fn previous_release_learns_the_version_of_a_new_cluster_from_its_log() {
     member.stop().await;
     std::fs::remove_dir_all(data.join("state")).unwrap();
 
-    // With this limit, the member does not raise the version itself.
-    let _member = plan.start_program(&old, 0, &data, &["--max-cluster-version=1"]);
+    let _member = plan.start_program(&old, 0, &data, &[]);
     wait_for_version(&plan, 3).await;
     assert_eq!(all_keys(&plan.storage()).await.len(), 1);
 }
 
+/// Release 0.4 is the last one that can hold a cluster below version 3. No member runs beside it, so all stop first.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_that_were_held_back_are_upgraded_without_the_limit() {
+async fn members_that_release_0_4_held_back_are_upgraded_together_without_the_limit() {
     let directory = Directory::new();
-    let Some(old) = released(PREVIOUS_RELEASE, &directory) else { return };
+    let Some(old) = released("dd422fa", &directory) else { return };
     let plan = Plan::new(3, "held-back");
     let cluster = plan.initial_cluster();
     let data = |index: usize| directory.path().join(index.to_string());
     let limited = ["--initial-cluster", &cluster, "--max-cluster-version=1"];
 
-    let start = |index| Some(plan.start_program(&old, index, &data(index), &limited));
-    let mut members: Vec<Option<Process>> = (0..3).map(start).collect();
+    let members = [0, 1, 2].map(|index| plan.start_program(&old, index, &data(index), &limited));
     wait_for_version(&plan, 1).await;
-
-    for (index, member) in members.iter_mut().enumerate() {
+    for index in 0..3 {
         put(&plan, format!("before-{index}")).await;
-        member.take().unwrap().stop().await;
-        let upgraded = member.insert(plan.start(index, &data(index)));
-        wait_for_version(&plan, 3).await;
-        assert!(!upgraded.log().contains("set aside"), "{}", upgraded.log());
+    }
+    for member in members {
+        member.stop().await;
     }
 
+    let upgraded = [0, 1, 2].map(|index| plan.start(index, &data(index)));
+    wait_for_version(&plan, 3).await;
+
+    for member in &upgraded {
+        assert!(!member.log().contains("set aside"), "{}", member.log());
+    }
     assert_eq!(all_keys(&plan.storage()).await.len(), 3);
     plan.ctl("endpoint hashkv").await.assert_success();
 }
 
-/// The previous release does not know the entry that sets the revision after a restore.
+/// The previous release continues at the revision that this one has chosen after a restore.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restored_member_is_downgraded() {
     let directory = Directory::new();

@@ -7,6 +7,7 @@ use pintle_meta::base64;
 use pintle_testkit::eventually;
 use pintle_tests::released;
 use std::io::Write;
+use std::path::Path;
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
@@ -317,32 +318,57 @@ async fn saved_replacement_does_not_undo_a_later_deletion() {
     assert_eq!(dev.status("GET", &path, "").await, 404);
 }
 
+/// Lets the program of an earlier release save the plan of an `undelete`. Returns the command that applies it.
+async fn save_plan_with(program: &Path, dev: &Dev, line: &str, file: &str) -> String {
+    let file = dev.server.kubeconfig().with_file_name(file);
+    let mut command = Command::new(program);
+    command.args(line.split(' ')).arg("--save-plan").arg(&file);
+    command.arg("--kubeconfig").arg(dev.server.kubeconfig());
+    program::run(command, "", TIMEOUT).await.assert_success();
+    format!("undelete --plan {} --apply", file.display())
+}
+
+/// Deletes the namespace `shop` with its Secret `db`, and brings both back with a plan that this program has saved.
+async fn undelete_shop_with_plan_of(program: &Path, dev: &mut Dev) {
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+    dev.ok("POST", &format!("{SHOP}/secrets"), &secret("db", "first")).await;
+    delete(dev, SHOP).await;
+
+    let of_namespace = save_plan_with(program, dev, "undelete namespace/shop", "namespace.json").await;
+    run(dev, &of_namespace).await;
+    assert_eq!(value_of(dev, &format!("{SHOP}/secrets/db")).await, "first");
+}
+
 #[tokio::test]
 async fn plans_of_release_0_4_are_applied_and_keep_out_of_a_later_namespace() {
     let directory = Directory::new();
     let Some(earlier) = released("dd422fa", &directory) else { return };
     let dev = &mut start_dev().await;
-    let save = async |dev: &Dev, line: &str, name: &str| {
-        let mut command = Command::new(&earlier);
-        command.args(line.split(' ')).arg(directory.flag("--save-plan", name));
-        command.arg("--kubeconfig").arg(dev.server.kubeconfig());
-        program::run(command, "", TIMEOUT).await.assert_success();
-        format!("undelete {} --apply", directory.flag("--plan", name))
-    };
-    let path = format!("{SHOP}/secrets/db");
-    dev.ok("POST", NAMESPACES, &named("shop")).await;
-    dev.ok("POST", &format!("{SHOP}/secrets"), &secret("db", "first")).await;
-    delete(dev, SHOP).await;
-
-    let of_namespace = save(dev, "undelete namespace/shop", "namespace.json").await;
-    run(dev, &of_namespace).await;
-    assert_eq!(value_of(dev, &path).await, "first");
+    undelete_shop_with_plan_of(&earlier, dev).await;
 
     // Such a plan has only the times of creation, in whole seconds. The run above has waited for two of them.
     delete(dev, SHOP).await;
     dev.ok("POST", NAMESPACES, &named("shop")).await;
-    let of_secret = save(dev, "undelete secret/db -n shop", "secret.json").await;
+    let of_secret = save_plan_with(&earlier, dev, "undelete secret/db -n shop", "secret.json").await;
     assert_has(&run_with_difference(dev, &of_secret).await, &["the namespace shop was created again"]);
+    assert_eq!(dev.status("GET", &format!("{SHOP}/secrets/db"), "").await, 404);
+}
+
+#[tokio::test]
+async fn plans_of_release_0_5_are_applied_and_keep_out_of_a_later_namespace() {
+    let directory = Directory::new();
+    let Some(earlier) = released("30f378b", &directory) else { return };
+    let dev = &mut start_dev().await;
+    undelete_shop_with_plan_of(&earlier, dev).await;
+
+    // That release would notice a later namespace itself, so it saves the plan before there is one.
+    let path = format!("{SHOP}/secrets/db");
+    delete(dev, &path).await;
+    let of_secret = save_plan_with(&earlier, dev, "undelete secret/db -n shop", "secret.json").await;
+    delete(dev, SHOP).await;
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+    let applied = run_as(dev, "kubeconfig", &of_secret).await;
+    applied.assert_failure("the namespace shop was created after the plan was saved");
     assert_eq!(dev.status("GET", &path, "").await, 404);
 }
 

@@ -9,8 +9,10 @@ use std::process::{Command, Stdio};
 /// Environment variable that names a directory with `RELEASE/pintle` or `RELEASE/pintle.xz`.
 pub const RELEASES: &str = "PINTLE_RELEASES";
 
-/// Commit of release 0.4.0. It is the only one beside which members run.
-pub const PREVIOUS_RELEASE: &str = "dd422fa";
+/// Commit of release 0.5.0. It is the only one beside which members run.
+pub const PREVIOUS_RELEASE: &str = "30f378b";
+/// Its version, which is the tag of its image.
+pub const PREVIOUS_VERSION: &str = "0.5.0";
 
 /// The file of a release in such a directory.
 pub fn find(releases: &Path, release: &str) -> Option<PathBuf> {

@@ -515,6 +515,33 @@ mod tests {
         }
     }
 
+    /// `tests/operations/releases/data/README.md` describes the files.
+    #[test]
+    fn each_state_that_release_0_5_has_stored_is_read() {
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../../../tests/operations/releases/formats/30f378b/states");
+
+        for (name, state, member, claimant) in [
+            ("new.json", State::New, "8798223cb0cfd19b", Some(3_975_869_472_056_909_091)),
+            ("alone.json", State::Alone, "3cc6fb40806d42cc", Some(14_787_957_966_978_040_424)),
+            ("contested.json", State::Contested, "3cc6fb40806d42cc", Some(18_423_775_957_716_149_486)),
+            ("member.json", State::Member, "e19bbfcc2aab0681", None),
+            ("rejoining.json", State::Rejoining, "e19bbfcc2aab0681", Some(5_570_612_172_929_057_865)),
+        ] {
+            let text = std::fs::read(stored.join(name)).unwrap();
+            let files = MemoryFiles::new();
+            for copy in [MEMBER_FILE, MEMBER_COPY] {
+                files.create(copy, 0).unwrap().write_at(&text, 0).unwrap();
+            }
+
+            let file = read(&files);
+            let contents = file.contents();
+            assert_eq!((file.state(), file.damage()), (state, &[][..]), "{name}");
+            assert_eq!((contents.member.as_str(), contents.claimant), (member, claimant), "{name}");
+            assert!(contents.logs_first, "{name}");
+        }
+    }
+
     #[test]
     fn files_that_the_disk_can_not_read_are_not_missing() {
         let files = written();
