@@ -26,7 +26,6 @@
 #![allow(clippy::print_stdout, reason = "failed tests print logs and directories")]
 
 mod apiserver;
-mod balancer;
 mod binary;
 mod certificates;
 mod cluster;
@@ -49,7 +48,6 @@ mod tls;
 mod webhook;
 
 pub use crate::apiserver::{Apiserver, MEMORY, TOKEN};
-pub use crate::balancer::Balancer;
 pub use crate::cluster::Cluster;
 pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, JsonLines, Protocol, Reply, request, was_not_processed};
@@ -59,6 +57,7 @@ pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::{Directory, files_contain};
 pub use kubeadm_node::KubeadmNode;
 pub use kubectl::{Kubectl, KubectlOutput};
+pub use pintle_launcher::Relay as Balancer;
 pub use pintle_skip::{external_data, is_long_run, skip};
 pub use released::released;
 pub use routes::Route;

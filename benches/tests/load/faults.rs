@@ -148,9 +148,9 @@ async fn stall_of_the_generator_is_reported() {
     let running = Running::start(&server, ENDLESS);
     wait_for_writes(&mut admin).await;
 
-    process::signal(running.pid(), "STOP");
+    pintle_launcher::pause(running.pid()).unwrap();
     sleep(Duration::from_secs(2)).await;
-    process::signal(running.pid(), "CONT");
+    process::signal(running.pid(), process::Signal::CONT);
     wait_for_writes(&mut admin).await;
 
     // A slow machine can only make these longer.
@@ -182,7 +182,7 @@ async fn run_goes_through_a_killed_leader_and_a_killed_api_server() {
     let name = format!(" storage-{}", 1 + leader_among_members_of(pid(&processes[0])).await);
     let leader = processes.iter().find(|process| process.text_at(&["name"]).ends_with(&name)).unwrap();
     for victim in [leader, &processes[1]] {
-        process::signal(pid(victim), "KILL");
+        process::signal(pid(victim), process::Signal::KILL);
         wait_for_writes(&mut admin).await;
     }
 

@@ -58,7 +58,7 @@ impl Running {
     }
 
     async fn interrupt(self) -> Ended {
-        process::signal(self.pid(), "INT");
+        process::signal(self.pid(), process::Signal::INT);
         self.wait().await
     }
 

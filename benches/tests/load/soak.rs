@@ -110,7 +110,7 @@ async fn interrupted_run_reports_and_leaves_nothing() {
         assert!(pod.text_at(&["spec", "nodeName"]).starts_with("load-soak-"), "{pod:?}");
     }
 
-    process::signal(soak.id().unwrap(), "INT");
+    process::signal(soak.id().unwrap(), process::Signal::INT);
     let output = timeout(RUN_MAX, soak.wait_with_output()).await.unwrap().unwrap();
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     assert!(String::from_utf8_lossy(&output.stdout).contains("verdict: unknown"), "{output:?}");

@@ -1,4 +1,5 @@
-//! A process of `pintle` in either tier, which faults kill and start again.
+//! A process of `pintle` in either tier, which faults kill and start again. The launcher does that; this is what
+//! lasts from one start to the next.
 
 use crate::environment::tool;
 use crate::failure::Failure;
@@ -90,7 +91,7 @@ impl Process {
     /// Waits until it has ended by itself. Returns false after the timeout.
     pub(crate) async fn await_end(&mut self, timeout: Duration) -> Result<bool, Failure> {
         if let Some(child) = &mut self.child
-            && tokio::time::timeout(timeout, child.ended()).await.is_err()
+            && !child.ends_within(timeout).await?
         {
             return Ok(false);
         }
@@ -106,9 +107,10 @@ impl Process {
         Ok(())
     }
 
-    /// Pauses or resumes it.
+    /// Pauses or resumes it. After a pause, none of its threads runs, or is in a system call.
     pub(crate) fn set_paused(&self, is_paused: bool) -> Result<(), Failure> {
-        self.signal(if is_paused { Signal::STOP } else { Signal::CONT })
+        let Some(child) = &self.child else { return Ok(()) };
+        Ok(if is_paused { child.pause() } else { child.resume() }?)
     }
 
     /// Makes writes fail beyond this file size (RLIMIT_FSIZE).

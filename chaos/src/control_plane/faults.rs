@@ -9,6 +9,7 @@ use super::plane::ControlPlane;
 use crate::failure::Failure;
 use crate::https;
 use pintle_chaos::bounds::Bound;
+use pintle_launcher::Relay;
 use rand::Rng;
 use serde_json::json;
 use tokio::time::Instant;
@@ -182,9 +183,9 @@ impl ControlPlane {
                 .await?;
             self.nemesis.sleep(100..300).await;
 
-            self.relay.lose_responses();
+            self.relays.iter().for_each(Relay::lose_responses);
             self.nemesis.sleep(200..700).await;
-            self.relay.reset();
+            self.relays.iter().for_each(Relay::reset);
         }
         Ok(())
     }

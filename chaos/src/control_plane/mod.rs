@@ -18,7 +18,6 @@ mod full_disks;
 mod heartbeats;
 mod markers;
 mod plane;
-mod relay;
 mod report;
 mod restore;
 mod rounds;

@@ -1,7 +1,6 @@
 //! The processes of both tiers: their start, their recovery after faults, and their end.
 
 use super::api::{Api, CONFIG_MAPS, Response, config_map};
-use super::relay::Relay;
 use super::servers::{ApiServer, storage_flags};
 use super::{Args, second_storage};
 use crate::clients::Outages;
@@ -9,7 +8,7 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, Member, Process};
 use crate::failure::Failure;
 use crate::nemesis::Nemesis;
 use pintle_chaos::bounds::Bound;
-use rustix::process::Signal;
+use pintle_launcher::{Relay, Signal};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,8 +34,8 @@ pub(super) struct ControlPlane {
     pub(super) servers: Vec<ApiServer>,
     /// The process of each server. None with embedded storage: that process is the member of the cluster.
     pub(super) processes: Vec<Process>,
-    /// The first API server reaches the members through it. The others connect directly.
-    pub(super) relay: Relay,
+    /// The first API server reaches the members through these. The others connect directly.
+    pub(super) relays: Vec<Relay>,
     pub(super) nemesis: Nemesis,
     pub(super) has_small_disks: bool,
     probes: JoinSet<()>,
@@ -50,11 +49,16 @@ impl ControlPlane {
         nemesis: Nemesis,
     ) -> Result<ControlPlane, Failure> {
         let members: Vec<SocketAddr> = cluster.members.iter().map(Member::client_address).collect();
+        let mut relays = Vec::new();
+        for member in &members {
+            relays.push(Relay::start(cluster.environment.network.own_address(), &[*member]).await?);
+        }
+
         let mut plane = ControlPlane {
             second: if args.second_storage { second_storage::members(&cluster)? } else { Vec::new() },
             servers: Vec::new(),
             processes: Vec::new(),
-            relay: Relay::start(cluster.environment.network.own_address(), members.clone()).await?,
+            relays,
             cluster,
             nemesis,
             has_small_disks: args.small_disks,
@@ -88,7 +92,8 @@ impl ControlPlane {
         let binary = &cluster.members[0].process.binary;
         let enter = cluster.environment.network.enter(namespace);
         let mut process = Process::new(server.name.clone(), binary, &cluster.directory, enter);
-        let storage = if index == 0 { &self.relay.addresses } else { members };
+        let relayed: Vec<SocketAddr> = self.relays.iter().map(Relay::address).collect();
+        let storage = if index == 0 { &relayed } else { members };
         process.arguments = server.arguments(cluster, args);
         process.arguments.extend(storage_flags(cluster, storage));
         process.arguments.extend(second_storage::flag(&self.second, cluster));

@@ -17,8 +17,6 @@ use tokio::time::Instant;
 const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for a member to stop after its log can't be written.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(40);
-/// Time for a stopped process to leave its current system call.
-const STOP_DELAY: Duration = Duration::from_millis(150);
 /// Key of the writes that test whether the storage accepts them.
 const PROBE: &str = "/probe";
 
@@ -147,7 +145,6 @@ impl Nemesis {
         for index in &indexes {
             cluster.set_paused(*index, true)?;
         }
-        tokio::time::sleep(STOP_DELAY).await;
         for index in &indexes {
             cluster.environment.disks[*index].power_off()?;
         }

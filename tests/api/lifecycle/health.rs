@@ -158,7 +158,7 @@ async fn requests_are_served_while_nobody_reads_the_log() {
     let address = log.find_map(|line| Some(line.unwrap().split_once("listening address=")?.1.to_owned()));
     let address = address.unwrap().trim().parse().unwrap();
 
-    pintle_testkit::process::signal(server.id(), "TERM");
+    pintle_testkit::process::signal(server.id(), pintle_launcher::Signal::TERM);
     let certificate = directory.path().join("apiserver.crt");
     let mut client = Connection::to(address, &certificate, Protocol::H2).await.unwrap();
 

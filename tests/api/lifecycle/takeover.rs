@@ -45,7 +45,7 @@ async fn another_server_takes_over_without_a_failed_request() {
     let first = Apiserver::start(&flags);
     let second = Apiserver::start(&flags);
 
-    let balancer = Arc::new(Balancer::start().await);
+    let balancer = Arc::new(Balancer::start([127, 0, 0, 1], &[]).await.unwrap());
     let mut probes = JoinSet::new();
     for server in [first.address(), second.address()] {
         probes.spawn(probe(Arc::clone(&balancer), server, certificate.clone()));

@@ -36,7 +36,7 @@ impl Fleet {
         let directory = Directory::new();
         Subject::hosts(&["127.0.0.1"]).self_signed().write(directory.path(), "server");
         let plan = Plan::new(members, "fleet");
-        let balancer = Balancer::start().await;
+        let balancer = Balancer::start([127, 0, 0, 1], &[]).await.unwrap();
         let program = program.to_owned();
         let mut fleet =
             Fleet { plan, balancer, apiservers: Vec::new(), directory, members: Vec::new(), program };

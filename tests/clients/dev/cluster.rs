@@ -1,7 +1,7 @@
 //! Running cluster of processes, observed through its output.
 
 use pintle_testkit::eventually;
-use pintle_testkit::process::{Process, signal};
+use pintle_testkit::process::{Process, Signal, signal};
 use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -77,7 +77,7 @@ impl Cluster {
     /// Kills a process with SIGKILL, and checks that the parent reports it.
     pub(crate) fn kill(&mut self, name: &str) {
         let pid = self.pids[name];
-        signal(pid, "KILL");
+        signal(pid, Signal::KILL);
         let report = format!("{name} (PID {pid}) ended: signal: 9 (SIGKILL); it will be restarted in 3.0 s");
         assert_eq!(self.line(name), report);
     }

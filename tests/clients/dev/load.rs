@@ -205,7 +205,7 @@ async fn server_keeps_running_if_nobody_reads_its_greeting() {
         project.path().join("ready").exists()
     })
     .await;
-    pintle_testkit::process::signal(child.id().unwrap(), "TERM");
+    pintle_testkit::process::signal(child.id().unwrap(), pintle_launcher::Signal::TERM);
 
     let status = timeout(START_TIMEOUT, child.wait()).await.unwrap().unwrap();
     assert!(status.success(), "{}", log(&project));

@@ -2,6 +2,7 @@
 
 use crate::support::{put, restore_members};
 use pintle_storage::Storage;
+use pintle_testkit::process::{Signal, signal};
 use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Directory, pintle};
 use std::fs;
@@ -95,7 +96,7 @@ async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
     let scratch = stopped_member_and_scratch(&directory).await;
     block_check_after_the_copy(&directory);
 
-    for (signal, status) in [("INT", 130), ("TERM", 143), ("HUP", 129)] {
+    for (sent, status) in [(Signal::INT, 130), (Signal::TERM, 143), (Signal::HUP, 129)] {
         let mut child = spawn_check(&directory, &scratch);
         until_copied(&mut child, &scratch).await;
 
@@ -103,10 +104,10 @@ async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
         let modes = top.iter().map(|entry| entry.metadata().unwrap().permissions().mode() & 0o777);
         assert_eq!(modes.collect::<Vec<_>>(), [0o700]);
 
-        pintle_testkit::process::signal(child.id(), signal);
+        signal(child.id(), sent);
         let ended = tokio::task::spawn_blocking(move || child.wait().unwrap()).await.unwrap();
-        assert_eq!(ended.code(), Some(status), "{signal}: {ended:?}");
-        assert_eq!(paths_below(&scratch).first(), None, "{signal}");
+        assert_eq!(ended.code(), Some(status), "{sent:?}: {ended:?}");
+        assert_eq!(paths_below(&scratch).first(), None, "{sent:?}");
     }
 }
 
@@ -124,7 +125,7 @@ async fn check_leaves_nothing_behind_if_a_signal_arrives_while_it_creates_files(
         let mut child = spawn_check(&directory, &scratch);
         while child.try_wait().unwrap().is_none() {
             if paths_below(&scratch).len() > 1 {
-                pintle_testkit::process::signal(child.id(), "TERM");
+                signal(child.id(), Signal::TERM);
                 break;
             }
             std::thread::yield_now();
@@ -144,7 +145,7 @@ async fn further_signals_do_not_end_the_cleanup_of_check() {
     let mut child = spawn_check(&directory, &scratch);
     until_copied(&mut child, &scratch).await;
     let ended = loop {
-        pintle_testkit::process::signal(child.id(), "TERM");
+        signal(child.id(), Signal::TERM);
         if let Some(ended) = child.try_wait().unwrap() {
             break ended;
         }

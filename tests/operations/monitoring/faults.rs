@@ -9,7 +9,6 @@ use super::{Prometheus, has_prometheus};
 use crate::support::CONFIG_MAPS;
 use futures_util::future::join_all;
 use pintle_testkit::eventually;
-use pintle_testkit::process::signal;
 use pintle_tests::{Connection, Directory, Planned, WebhookServer, request};
 use regex::{Captures, Regex};
 use serde_json::json;
@@ -204,10 +203,10 @@ async fn kill_leader_and_freeze_the_others(cluster: &mut Cluster, prometheus: &P
     cluster.members[leader].kill();
     eventually!(fire(prometheus, &[&of_member("PintleStorageMemberDown", leader)]).await).await;
 
-    signal(cluster.members[second].id(), "STOP");
+    cluster.members[second].pause();
     eventually!(fire(prometheus, &[&of_member("PintleStorageNoLeader", third)]).await).await;
 
-    signal(cluster.members[third].id(), "STOP");
+    cluster.members[third].pause();
 }
 
 /// No client waits for the server's own timeout, so none of them ever gets an error.

@@ -4,7 +4,6 @@ use crate::support::{get, put, start_members};
 use flate2::read::GzDecoder;
 use pintle_storage::{KeyRange, Storage, WatchRequest};
 use pintle_testkit::eventually;
-use pintle_testkit::process::signal;
 use pintle_testkit::published_metrics::assert_labels_are_listed;
 use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Connection, Directory, Protocol, Sample, request};
@@ -282,9 +281,9 @@ async fn late_heartbeats_and_slow_reads_are_counted() {
         for (member, url) in members.iter().zip(&plan.clients) {
             let before = scrape(url).await;
             if before["etcd_server_is_leader"] == 1.0 {
-                signal(member.id(), "STOP");
+                member.pause();
                 tokio::time::sleep(Duration::from_millis(300)).await;
-                signal(member.id(), "CONT");
+                member.resume();
                 return scrape(url).await[late] >= before[late] + 2.0;
             }
         }
@@ -295,7 +294,7 @@ async fn late_heartbeats_and_slow_reads_are_counted() {
     // Without a quorum, the read waits for its read index in vain.
     let url = &plan.clients[0];
     let before = scrape(url).await;
-    members[1..].iter().for_each(|member| signal(member.id(), "STOP"));
+    members[1..].iter().for_each(|member| member.pause());
     eventually!({
         ctl(&["--endpoints", url, "--command-timeout=1s", "get", "key"]).await;
         let after = scrape(url).await;

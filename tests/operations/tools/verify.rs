@@ -3,6 +3,7 @@
 use super::proxy::{Fault, Proxy};
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
 use pintle_testkit::eventually;
+use pintle_testkit::process::{Signal, signal};
 use pintle_tests::{Directory, Identity, Protocol, Server, program};
 use std::io::Write;
 use std::process::Stdio;
@@ -96,7 +97,7 @@ async fn late_events_exceed_their_limit_and_a_reported_fault_is_marked() {
         std::fs::read_to_string(&printed).unwrap().contains("pulled the plug")
     })
     .await;
-    pintle_testkit::process::signal(child.id().unwrap(), "INT");
+    signal(child.id().unwrap(), Signal::INT);
     let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
 
     let stdout = String::from_utf8(output.stdout).unwrap();
@@ -127,7 +128,7 @@ async fn closed_terminal_ends_the_run_without_a_pass_and_nothing_is_left() {
     // Under `nohup`, the tests and their children ignore SIGHUP.
     let is_ignored =
         std::process::Command::new("sh").args(["-c", "kill -HUP $$"]).status().unwrap().success();
-    pintle_testkit::process::signal(child.id().unwrap(), if is_ignored { "TERM" } else { "HUP" });
+    signal(child.id().unwrap(), if is_ignored { Signal::TERM } else { Signal::HUP });
     let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
 
     let stdout = String::from_utf8(output.stdout).unwrap();
@@ -146,7 +147,7 @@ async fn assert_fault_is_found(fault: Fault, guarantee: &str) {
 
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     timeout(RUN_MAX, proxy.injected()).await.expect("the workload lets the fault happen");
-    pintle_testkit::process::signal(child.id().unwrap(), "INT");
+    signal(child.id().unwrap(), Signal::INT);
     let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
 
     let printed = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();

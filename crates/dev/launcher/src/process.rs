@@ -3,7 +3,8 @@
 //! A server writes to the file itself, and waits for each line, so a reader sees what was logged before a response.
 //! With a pipe, the reader could be behind, and the server would drop lines while it is.
 
-use rustix::process::{Pid, Signal, kill_process};
+use crate::signals;
+use rustix::process::Signal;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -98,10 +99,23 @@ impl Process {
     /// # Errors
     /// If a system call fails.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
-        if !self.is_reaped {
-            kill_process(Pid::from_child(&self.child), signal)?;
-        }
-        Ok(())
+        self.running_id().map_or(Ok(()), |id| signals::signal(id, signal))
+    }
+
+    /// Sends SIGSTOP, unless the process has ended, and blocks until all its threads have stopped.
+    ///
+    /// # Errors
+    /// If a system call fails.
+    pub fn pause(&self) -> io::Result<()> {
+        self.running_id().map_or(Ok(()), signals::pause)
+    }
+
+    /// Lets a paused process continue.
+    ///
+    /// # Errors
+    /// If a system call fails.
+    pub fn resume(&self) -> io::Result<()> {
+        self.signal(Signal::CONT)
     }
 
     /// Blocks until the process has ended.
@@ -139,6 +153,15 @@ impl Process {
         }
     }
 
+    /// Waits for the end of the process. Returns false if it still runs after `timeout`.
+    ///
+    /// # Errors
+    /// If a system call fails.
+    pub async fn ends_within(&mut self, timeout: Duration) -> io::Result<bool> {
+        let ended = tokio::time::timeout(timeout, self.ended()).await.ok();
+        Ok(ended.transpose()?.is_some())
+    }
+
     /// Sends a signal to all processes at once, because the last member of a cluster would wait for a quorum. Then
     /// waits for their ends, and kills each one that takes longer than `timeout`.
     ///
@@ -149,12 +172,10 @@ impl Process {
         processes.iter().try_for_each(|process| process.signal(signal))?;
 
         for mut process in processes {
-            match tokio::time::timeout(timeout, process.ended()).await {
-                Ok(status) => status.map(drop)?,
-                Err(_late) => {
-                    let name = process.log.name();
-                    eprintln!("warning: killing {name}, which has not stopped; it writes no profile");
-                }
+            if !process.ends_within(timeout).await? {
+                process.kill()?;
+                let name = process.log.name();
+                eprintln!("warning: killed {name}, which had not stopped; it writes no profile");
             }
         }
         Ok(())
@@ -244,5 +265,37 @@ mod tests {
 
         assert_eq!(process.running_id(), None);
         process.signal(Signal::TERM).unwrap();
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn pause_and_kill_return_only_after_their_effect() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut process = shell("while :; do :; done", directory.path());
+        let status = format!("/proc/{}/status", process.id());
+        let is_stopped = || std::fs::read_to_string(&status).unwrap().contains("(stopped)");
+
+        for _ in 0..20 {
+            process.pause().unwrap();
+            assert!(is_stopped());
+            // A second pause must not wait for another stop.
+            process.pause().unwrap();
+            process.resume().unwrap();
+        }
+
+        process.pause().unwrap();
+        process.kill().unwrap();
+        assert!(!Path::new(&status).exists());
+    }
+
+    #[test]
+    fn pause_of_a_process_that_has_ended_keeps_its_exit_status() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut process = shell("exec sleep 300", directory.path());
+
+        process.signal(Signal::KILL).unwrap();
+        process.pause().unwrap();
+
+        assert!(!process.wait().unwrap().success());
     }
 }

@@ -2,13 +2,15 @@
 #![allow(clippy::print_stdout, reason = "a failed test prints the logs of its processes")]
 
 use parking_lot::Mutex;
+use pintle_launcher::Log;
 use pintle_launcher::cluster::Server;
-use pintle_launcher::{Log, Signal};
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
+
+pub use pintle_launcher::Signal;
 
 /// Time limit for the next line of standard output.
 const LINE_TIMEOUT: Duration = Duration::from_secs(300);
@@ -74,6 +76,16 @@ impl Process {
         self.process.kill().unwrap();
     }
 
+    /// Sends SIGSTOP, and blocks until all threads of the process have stopped.
+    pub fn pause(&self) {
+        self.process.pause().unwrap();
+    }
+
+    /// Lets a paused process continue.
+    pub fn resume(&self) {
+        self.process.resume().unwrap();
+    }
+
     /// Sends SIGTERM.
     pub fn terminate(&self) {
         self.process.signal(Signal::TERM).unwrap();
@@ -107,9 +119,8 @@ impl Drop for Process {
     }
 }
 
-/// Sends a signal, such as `TERM`, to a process. Small systems have `kill` only in the shell.
-pub fn signal(pid: u32, name: &str) {
-    let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("kill -s {name} {pid}")]);
-    assert!(shell.status().unwrap().success(), "{shell:?}");
+/// Sends a signal to a process that is no [`Process`].
+#[track_caller]
+pub fn signal(pid: u32, signal: Signal) {
+    pintle_launcher::signal(pid, signal).unwrap();
 }

@@ -5,7 +5,6 @@ use super::increase::Increase;
 use super::setup::{SUMS, Setup, TEMPLATES, template};
 use futures_util::future::join_all;
 use pintle_testkit::eventually;
-use pintle_testkit::process::signal;
 use pintle_tests::{Implementation, Reply};
 use serde_json::json;
 use std::time::Duration;
@@ -54,7 +53,7 @@ pub(super) async fn run(implementation: Implementation) -> Observed {
     client.ordinary_requests().await;
     client.failing_webhooks().await;
     client.overload().await;
-    signal(client.setup.storage.id(), "STOP");
+    client.setup.storage.pause();
     client.frozen_storage().await;
     client.killed_storage().await;
     client.full_priority_levels().await;

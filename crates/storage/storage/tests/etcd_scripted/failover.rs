@@ -1,16 +1,13 @@
 //! Two scripted members: which calls are retried on the other one.
 
-use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
+use pintle_launcher::Relay;
 use pintle_storage::etcd::{Features, Options};
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn};
 use pintle_wire::etcdserverpb::{RangeResponse, TxnResponse};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
 use tonic::Status;
 
 use super::fake::{Fake, SHORT_TIMEOUT, free_address, header, two, until};
@@ -256,48 +253,30 @@ async fn quiet_member_is_not_asked_for_its_status() {
     assert_eq!(statuses(), before);
 }
 
-/// A relay to a member that stops at `freeze` as a frozen process does: its connection stays open, and nothing passes.
-async fn relay(listener: TcpListener, member: SocketAddr, freeze: &Notify) -> Infallible {
-    let (mut client, _) = listener.accept().await.expect("the client connects");
-    let mut member = TcpStream::connect(member).await.expect("the member runs");
-    tokio::select! {
-        ended = tokio::io::copy_bidirectional(&mut client, &mut member) => panic!("{ended:?}"),
-        () = freeze.notified() => std::future::pending().await,
-    }
-}
-
 #[tokio::test]
 async fn watch_and_read_leave_a_frozen_member_before_any_timeout() {
     const HOUR: Duration = Duration::from_secs(3600);
 
     let mut frozen = Fake::start();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let relay = Relay::start([127, 0, 0, 1], &[frozen.address()]).await.unwrap();
     let other = free_address();
-    let options =
-        Options::new([format!("http://{}", listener.local_addr().unwrap()), format!("http://{other}")]);
+    let options = Options::new([format!("http://{}", relay.address()), format!("http://{other}")]);
     let client = new_client(Options { call_timeout: HOUR, lag_timeout: HOUR, ..options });
-    let address = frozen.address();
-    let freeze = Notify::new();
 
-    let steps = async {
-        // The other member starts later, so that the watch begins on the first.
-        let (watch, _stream) =
-            tokio::join!(client.watch(everything().from(Revision::new(8))), accept_stream(&mut frozen, 7));
-        let other = Fake::start_at(other);
-        other.on_range(|_| Some(Ok(RangeResponse { header: header(9), ..RangeResponse::default() })));
-        until(|| client.connected() == 2).await;
-        freeze.notify_one();
+    // The other member starts later, so that the watch begins on the first.
+    let (watch, _stream) =
+        tokio::join!(client.watch(everything().from(Revision::new(8))), accept_stream(&mut frozen, 7));
+    let other = Fake::start_at(other);
+    other.on_range(|_| Some(Ok(RangeResponse { header: header(9), ..RangeResponse::default() })));
+    until(|| client.connected() == 2).await;
+    // As with a frozen process, the connection stays open, and nothing passes.
+    relay.cut();
 
-        // So many reads are spread over both members.
-        let revisions = futures_util::future::join_all((0..100).map(|_| client.revision())).await;
-        assert_eq!(revisions, vec![Ok(Revision::new(9)); 100]);
-        assert_eq!(watch.unwrap().next().await, Some(Err(Error::LeaderLost)));
-        assert_eq!(client.connected(), 2, "keepalives have not closed the connection yet");
-    };
-    tokio::select! {
-        () = steps => {}
-        never = relay(listener, address, &freeze) => match never {},
-    }
+    // So many reads are spread over both members.
+    let revisions = futures_util::future::join_all((0..100).map(|_| client.revision())).await;
+    assert_eq!(revisions, vec![Ok(Revision::new(9)); 100]);
+    assert_eq!(watch.unwrap().next().await, Some(Err(Error::LeaderLost)));
+    assert_eq!(client.connected(), 2, "keepalives have not closed the connection yet");
 }
 
 #[tokio::test]
