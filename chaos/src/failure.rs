@@ -34,7 +34,7 @@ pub(crate) enum Failure {
         /// Directory with the logs and data of the members.
         directory: PathBuf,
     },
-    /// A watch, read or lease failed with an error that can't be retried.
+    /// A request of the test itself failed with an error that can't be retried.
     #[error("client failed: {0}")]
     Ended(pintle_storage::Error),
     /// An error during a fault.

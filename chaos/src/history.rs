@@ -1,4 +1,4 @@
-//! History of all client operations and their outcomes.
+//! History of the operations on single keys, with their outcomes.
 
 use parking_lot::Mutex;
 use pintle_storage::{OpResponse, Revision, TxnResponse};
@@ -46,7 +46,7 @@ pub enum CallOutcome {
 }
 
 impl CallOutcome {
-    /// Outcome of a write, from the response to its [transaction](crate::keys::write_txn).
+    /// Outcome of a write, from the response to its transaction.
     pub fn of_write(response: &TxnResponse) -> CallOutcome {
         let deleted_nothing = matches!(response.responses.first(), Some(OpResponse::Delete { deleted: 0 }));
         if !response.succeeded || deleted_nothing {
@@ -108,8 +108,8 @@ impl History {
         self.calls.lock().is_empty()
     }
 
-    /// Removes and returns all operations.
-    pub fn take(&self) -> Vec<Call> {
-        std::mem::take(&mut *self.calls.lock())
+    /// All operations so far.
+    pub fn calls(&self) -> Vec<Call> {
+        self.calls.lock().clone()
     }
 }

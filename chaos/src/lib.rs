@@ -1,17 +1,21 @@
-//! Checks of storage guarantees, based on what clients have observed. Used by chaos tests with real processes, by the
-//! simulation, and by tests that record their operations.
+//! Clients of etcd's API, and the checks of what they observe. The chaos test with real processes and the simulation
+//! run the same ones.
 //!
 //! ```text
-//! history         all operations with their outcomes  --> model: are they linearizable?
-//! watch_history   all watch events, in order          --> checks: compares operations, events and the final state
-//! bounds          times within which a cluster must recover
+//! clients   write, read, watch and hold leases  --> records: the history of single keys, and other observations
+//! checks    compare the records with each other, with a model, and with the final state
+//! bounds    times within which a cluster must recover
 //! ```
 //!
-//! This library does not know how operations were sent, or which faults were injected.
+//! This library does not know how a request reaches a member, or which faults were injected. Its times come from
+//! [`clients::Members`] and its random numbers from a seed, so that a simulation repeats.
 
 pub mod bounds;
 pub mod checks;
+pub mod clients;
 pub mod history;
 pub mod keys;
-pub mod model;
-pub mod watch_history;
+mod model;
+pub mod observations;
+pub mod random;
+pub mod records;

@@ -5,23 +5,21 @@
 //! ```text
 //! environment   networks and disks                       --> cluster: processes of `pintle storage`
 //! nemesis       injects one fault after the other        --> statistics
-//! clients       write, read, watch, hold leases          --> observations
-//! observations  are compared by the checks of the library --> report
+//! workload      the clients of the library, on the cluster --> its checks --> report
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod args;
-mod clients;
 mod cluster;
 mod control_plane;
 mod environment;
 mod failure;
 mod https;
 mod nemesis;
-mod observations;
 mod report;
 mod run;
 mod verify;
+mod workload;
 
 use args::{Args, Command};
 use clap::Parser;

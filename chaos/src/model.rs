@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// Register with an optional value.
 #[derive(Clone, Debug)]
-pub struct Key;
+pub(crate) struct Key;
 
 impl Model for Key {
     type State = Option<u64>;
@@ -47,7 +47,7 @@ impl Model for Key {
 }
 
 /// Converts operations for the checker.
-pub fn operations(calls: &[Call]) -> Vec<Operation<Key>> {
+pub(crate) fn operations(calls: &[Call]) -> Vec<Operation<Key>> {
     let operation = |call: &Call| Operation {
         client_id: Some(call.client),
         call_time: call.begun,

@@ -1,117 +1,227 @@
-//! Observations of all clients, and the checks on them.
+//! Observations of clients: reads, transactions, leases, rights and watch events. Times are in microseconds on the
+//! clock of the clients, unless they are called logical.
 
-use crate::clients::{Outages, Rejections, Watched};
-use crate::cluster::Cluster;
-use crate::failure::Failure;
-use crate::nemesis::Statistics;
+use crate::keys::without_padding;
 use bytes::Bytes;
-use pintle_chaos::checks::{self, FinalState, KeyRead, LeasedKey, Step};
-use pintle_chaos::history::Call;
-use pintle_chaos::watch_history::KeyEvent;
-use pintle_storage::Revision;
-use std::collections::HashMap;
-use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::Instant;
+use pintle_storage::{Event, KeyRange, KeyValue, LeaseId, RangeResponse};
+use pintle_wire::mvccpb;
+use pintle_wire::mvccpb::event::EventType;
+use pintle_wire::pintle::command::AuthError;
+use std::collections::BTreeMap;
 
-/// Timeout for members to converge after the last write.
-const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Version of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Version {
+    /// Without its padding.
+    pub(crate) value: Bytes,
+    pub(crate) created: u64,
+    pub(crate) modified: u64,
+    pub(crate) version: u64,
+    pub(crate) lease: i64,
+}
 
-/// Everything that the clients observed.
+/// Keys with their versions.
+pub type Keys = BTreeMap<Bytes, Version>;
+
+/// One process of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ProcessId {
+    /// Number of the member.
+    pub member: usize,
+    /// It differs after a restart.
+    pub incarnation: u64,
+}
+
+/// Result of a range request.
+#[derive(Clone, Debug)]
+pub struct Read {
+    pub(crate) range: KeyRange,
+    /// Highest revision that was acknowledged before the request; `None` for a serializable read.
+    pub floor: Option<u64>,
+    /// Revision in the response header.
+    pub(crate) header: u64,
+    /// Revision that was read.
+    pub(crate) revision: u64,
+    pub(crate) keys: Keys,
+    /// The process that has responded, if that is certain.
+    pub(crate) process: Option<ProcessId>,
+    /// Logical time of the request.
+    pub(crate) begun: i64,
+    /// Logical time of the response.
+    pub(crate) ended: i64,
+}
+
+/// Acknowledged transaction that wrote one value to several keys.
+#[derive(Clone, Debug)]
+pub struct Written {
+    /// Revision of the response.
+    pub revision: u64,
+    /// All keys that it wrote.
+    pub keys: Vec<Bytes>,
+    /// Without its padding.
+    pub value: Bytes,
+}
+
+/// Granted lease with a key.
+#[derive(Clone, Debug)]
+pub struct Leased {
+    pub(crate) key: Bytes,
+    /// Whether the write of the key was acknowledged.
+    pub(crate) is_attached: bool,
+    /// Time for which it must last after a renewal.
+    pub(crate) lifetime: u64,
+    /// Time of the last successful grant or keepalive request.
+    pub(crate) renewed: u64,
+    /// Time at which a keepalive first returned "lease not found".
+    pub(crate) not_found: Option<u64>,
+    /// Whether the key was found after that.
+    pub(crate) is_outlived: bool,
+    /// Whether its revocation was requested.
+    pub(crate) is_revoked: bool,
+}
+
+/// A read or a write of a user whose rights change.
 #[derive(Debug)]
-pub(crate) struct Observations {
-    pub(crate) calls: Vec<Call>,
-    pub(crate) reads: Vec<KeyRead>,
-    pub(crate) leases: Vec<LeasedKey>,
-    pub(crate) deletions: Vec<(Bytes, Instant)>,
-    pub(crate) end: FinalState,
-    /// Events of regular watchers; the others are compared with the first.
-    pub(crate) watched: Vec<Watched>,
-    pub(crate) slow: Vec<Vec<Step>>,
-    pub(crate) rejections: Arc<Rejections>,
-    /// Real time of each acknowledged write.
-    pub(crate) acknowledged: Vec<(Revision, Instant)>,
-    pub(crate) outages: Arc<Outages>,
+pub struct Access {
+    /// The key to which the right applies.
+    pub key: Bytes,
+    /// `None` for a read.
+    pub value: Option<Bytes>,
+    /// Whether the user had the right during the whole call. `None` if it was being revoked.
+    pub has_right: Option<bool>,
+    /// `None` if the call has failed for another reason than rights.
+    pub verdict: Option<Result<(), AuthError>>,
 }
 
-impl Observations {
-    /// Checks all guarantees, and returns the violations.
-    pub(crate) fn violations(&self) -> Vec<String> {
-        let mut violations = Vec::new();
-        let Some(first) = self.watched.first() else { return violations };
+/// Watch event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WatchEvent {
+    pub(crate) key: Bytes,
+    /// Revision of the change.
+    pub revision: u64,
+    /// `None` for a deletion.
+    pub(crate) version: Option<Version>,
+    pub(crate) prev: Option<Version>,
+}
 
-        let events = &first.history.events;
-        let timed_events: Vec<(KeyEvent, i64)> =
-            events.iter().cloned().zip(first.at.iter().copied()).collect();
-        violations.extend(checks::check_linearizable(&checks::resolve(&self.calls, &timed_events)));
+/// When an event has arrived.
+#[derive(Clone, Copy, Debug)]
+pub struct Delivery {
+    /// Time on the clock of the clients.
+    pub time: u64,
+    pub(crate) logical: i64,
+}
 
-        for (number, watched) in self.watched.iter().enumerate() {
-            let of_watch = checks::check_watch(&self.calls, &watched.history, &self.end);
-            violations.extend(of_watch.into_iter().map(|violation| format!("watch {number}: {violation}")));
+/// Events of a watch that was restarted whenever it ended.
+#[derive(Clone, Debug)]
+pub struct Watched {
+    pub(crate) range: KeyRange,
+    pub(crate) prev: bool,
+    /// Whether it must deliver every event. No client compacts a revision that such a watch still needs.
+    pub is_complete: bool,
+    /// Events in the order of their delivery.
+    pub events: Vec<(Delivery, WatchEvent)>,
+    /// Ranges of revisions whose events were all delivered, both ends included. A compaction has canceled the watch
+    /// after each range but the last.
+    pub covered: Vec<(u64, u64)>,
+    /// Number of starts.
+    pub begun: u64,
+}
+
+/// The keys in a response. Like all observations they are copies, because a slice would keep the whole response.
+pub(crate) fn keys_of(response: &RangeResponse) -> Keys {
+    response.kvs.iter().map(|kv| (Bytes::copy_from_slice(&kv.key), Version::of(kv))).collect()
+}
+
+/// A revision or a version of etcd's API. No check accepts the 0 that stands for a negative one.
+pub(crate) fn unsigned(number: i64) -> u64 {
+    u64::try_from(number).unwrap_or_default()
+}
+
+impl Version {
+    fn of(kv: &KeyValue) -> Version {
+        Version {
+            value: kv.bytes().map(|stored| without_padding(stored)).unwrap_or_default(),
+            created: kv.create_revision.get(),
+            modified: kv.mod_revision.get(),
+            version: kv.version,
+            lease: kv.lease.map_or(0, LeaseId::get),
         }
-        for steps in &self.slow {
-            checks::check_gaps(steps, events, &mut violations);
-        }
-
-        checks::check_reads(&self.calls, &self.reads, events, &mut violations);
-        checks::check_leases(&self.leases, &self.deletions, &mut violations);
-        violations
     }
 
-    /// Latency between the acknowledgement of a write and its event on the first watch: median and 99th percentile.
-    /// Only reported, not checked.
-    pub(crate) fn delays(&self) -> (Duration, Duration) {
-        let Some(first) = self.watched.first() else { return Default::default() };
-        let revisions = first.history.events.iter().map(|event| event.revision);
-        let delivered: HashMap<Revision, Instant> = revisions.zip(first.when.iter().copied()).collect();
-
-        let mut delays: Vec<Duration> = self
-            .acknowledged
-            .iter()
-            .filter_map(|(revision, at)| Some(delivered.get(revision)?.saturating_duration_since(*at)))
-            .collect();
-        delays.sort_unstable();
-
-        let percentile =
-            |percent: usize| delays.get(delays.len() * percent / 100).copied().unwrap_or_default();
-        (percentile(50), percentile(99))
+    /// Converts a key of etcd's API.
+    pub fn of_wire(kv: &mvccpb::KeyValue) -> Version {
+        Version {
+            value: without_padding(&kv.value),
+            created: unsigned(kv.create_revision),
+            modified: unsigned(kv.mod_revision),
+            version: unsigned(kv.version),
+            lease: kv.lease,
+        }
     }
 }
 
-/// A member must not lose log entries that it has acknowledged, unless a fault has removed them. A leader detects
-/// and logs this.
-pub(crate) fn check_reversions(cluster: &Cluster, statistics: &mut Statistics) {
-    let times = cluster.reversions().saturating_sub(statistics.explained_reversions);
-    if times > 0 {
-        let violation = format!("leaders logged {times} times that a member lost acknowledged log entries");
-        statistics.violations.push(violation);
+impl WatchEvent {
+    pub(crate) fn of(event: &Event) -> WatchEvent {
+        let version = match event {
+            Event::Put { kv, .. } => Some(Version::of(kv)),
+            Event::Delete { .. } => None,
+        };
+        WatchEvent {
+            key: Bytes::copy_from_slice(event.key()),
+            revision: event.revision().get(),
+            version,
+            prev: event.prev().map(Version::of),
+        }
+    }
+
+    /// Converts an event of etcd's API.
+    pub(crate) fn of_wire(event: &mvccpb::Event) -> WatchEvent {
+        let kv = event.kv.clone().unwrap_or_default();
+        let is_put = event.r#type == i32::from(EventType::Put);
+        WatchEvent {
+            key: Bytes::copy_from_slice(&kv.key),
+            revision: unsigned(kv.mod_revision),
+            version: if is_put { Some(Version::of_wire(&kv)) } else { None },
+            prev: event.prev_kv.as_ref().map(Version::of_wire),
+        }
     }
 }
 
-/// Checks that all members have the same contents at the last revision.
-pub(crate) async fn check_hashes(
-    cluster: &Cluster,
-    last: Revision,
-    violations: &mut Vec<String>,
-) -> Result<(), Failure> {
-    let admin = cluster.admin();
-    let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
+impl Watched {
+    /// A watch of the changes below a prefix after this revision, which compactions may overtake.
+    pub fn new(prefix: &'static str, after: u64) -> Watched {
+        let range = KeyRange::prefix(prefix);
+        let covered = vec![(after + 1, after)];
+        Watched { range, prev: false, is_complete: false, events: Vec::new(), covered, begun: 0 }
+    }
 
-    loop {
-        let mut hashes = Vec::new();
-        for index in 0..cluster.len() {
-            hashes.push(admin.hash(index, last.get()).await?);
-        }
+    /// The same, but it must deliver every event.
+    #[must_use]
+    pub fn complete(self) -> Watched {
+        Watched { is_complete: true, ..self }
+    }
 
-        if hashes.windows(2).all(|pair| pair[0] == pair[1]) {
-            return Ok(());
-        }
+    /// The same with the previous version in each event.
+    #[must_use]
+    pub fn with_prev(self) -> Watched {
+        Watched { prev: true, ..self }
+    }
 
-        // A member that has not finished a compaction has another hash.
-        if Instant::now() > deadline {
-            violations.push(format!("members have different contents at {last:?}: {hashes:x?}"));
-            return Ok(());
+    /// Revision up to which all events were delivered.
+    pub(crate) fn reached(&self) -> u64 {
+        self.covered.last().map_or(0, |(_, to)| *to)
+    }
+
+    /// Records that all events up to this revision were delivered.
+    pub(crate) fn reach(&mut self, revision: u64) {
+        if let Some((_, to)) = self.covered.last_mut() {
+            *to = revision.max(*to);
         }
-        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+
+    /// Records that the watch was canceled, and continues at the oldest revision that is not compacted.
+    pub(crate) fn skip_to(&mut self, oldest: u64) {
+        self.covered.push((oldest, oldest.saturating_sub(1)));
     }
 }

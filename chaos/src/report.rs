@@ -1,11 +1,13 @@
 //! Report of a run, printed to the terminal.
 
 use crate::nemesis::Statistics;
-use crate::observations::Observations;
-use pintle_chaos::checks::Step;
+use crate::workload::Outages;
+use pintle_chaos::checks::FinalState;
 use pintle_chaos::history::{CallOutcome, KeyRequest};
+use pintle_chaos::records::Records;
+use std::collections::HashMap;
 use std::fmt;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of violations to print; many may have the same cause.
@@ -18,7 +20,9 @@ pub(crate) struct Report {
     pub(crate) nodes: u8,
     pub(crate) time: Duration,
     pub(crate) statistics: Statistics,
-    pub(crate) observations: Observations,
+    pub(crate) records: Arc<Records>,
+    pub(crate) outages: Arc<Outages>,
+    pub(crate) end: FinalState,
     pub(crate) violations: Vec<String>,
     pub(crate) skipped: Vec<String>,
 }
@@ -29,7 +33,7 @@ impl Report {
     }
 
     fn write_calls(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let calls = &self.observations.calls;
+        let calls = self.records.history.calls();
         writeln!(f, "\n{:10} {:>8} {:>8} {:>8}", "calls", "ok", "rejected", "unknown")?;
 
         type IsKind = fn(KeyRequest) -> bool;
@@ -51,47 +55,66 @@ impl Report {
             writeln!(f, "{name:10} {succeeded:8} {rejected:8} {unknown:8}")?;
         }
 
-        let rejections = &self.observations.rejections;
-        let no_space = rejections.no_space.load(Ordering::Relaxed);
-        let others = rejections.others.load(Ordering::Relaxed);
-        writeln!(
-            f,
-            "rejected without effect: {no_space} because disks were full, {others} without a leader or connection"
-        )
+        let [_, rejected, _] = self.records.counts.all();
+        let no_space = self.records.counts.no_space();
+        writeln!(f, "transactions of other keys: {}", self.records.written.lock().len())?;
+        writeln!(f, "rejected without effect: {rejected}, of which {no_space} because disks were full")
     }
 
     fn write_reads_and_watches(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Observations { reads, leases, watched, slow, end, .. } = &self.observations;
-        let linearizable = reads.iter().filter(|read| read.linearizable).count();
-        let serializable = reads.len() - linearizable;
-        writeln!(f, "\nreads of each member: {linearizable} linearizable, {serializable} serializable")?;
+        let reads = self.records.reads.lock();
+        let linearizable = reads.iter().filter(|read| read.floor.is_some()).count();
+        writeln!(f, "\nreads: {linearizable} linearizable, {} serializable", reads.len() - linearizable)?;
 
-        let events = watched.first().map_or(0, |watched| watched.history.events.len());
-        let begun: usize = watched.iter().map(|watched| watched.history.begun).sum();
-        let (median, p99) = self.observations.delays();
-        let watches = watched.len();
+        let [median, p99] = self.delays([50, 99]);
+        let watches = self.records.watches.lock();
+        let (complete, slow): (Vec<_>, Vec<_>) = watches.iter().partition(|watch| watch.is_complete);
+        let events = complete.first().map_or(0, |watch| watch.events.len());
+        let begun: u64 = complete.iter().map(|watch| watch.begun).sum();
         writeln!(
             f,
-            "watches: {watches}, started {begun} times, {events} events each; latency after the acknowledgement: \
-             median {:.1} ms, 99th percentile {:.1} ms",
-            median.as_secs_f64() * 1e3,
-            p99.as_secs_f64() * 1e3
+            "watches: {}, started {begun} times, {events} events each; latency after the acknowledgement: \
+             median {median:.1} ms, 99th percentile {p99:.1} ms",
+            complete.len()
         )?;
 
-        let steps = || slow.iter().flatten();
-        let events = steps().filter(|step| matches!(step, Step::Event(_))).count();
-        let overtaken = steps().count() - events;
-        let watches = slow.len();
-        writeln!(f, "slow watches: {watches}, {events} events, canceled by compaction {overtaken} times")?;
+        let events: usize = slow.iter().map(|watch| watch.events.len()).sum();
+        let overtaken: usize = slow.iter().map(|watch| watch.covered.len() - 1).sum();
+        writeln!(
+            f,
+            "slow watches: {}, {events} events, canceled by compaction {overtaken} times",
+            slow.len()
+        )?;
 
-        let keys = end.values.len();
-        writeln!(f, "leases: {} kept alive and then abandoned; keys at the end: {keys}", leases.len())
+        let leases = self.records.leases.lock().len();
+        writeln!(
+            f,
+            "leases: {leases} granted, and abandoned or revoked; keys at the end: {}",
+            self.end.keys.len()
+        )
+    }
+
+    /// Percentiles of the time between the acknowledgement of a write and its event on the first watch, in
+    /// milliseconds. Only reported, not checked.
+    fn delays(&self, percents: [usize; 2]) -> [f64; 2] {
+        let watches = self.records.watches.lock();
+        let events = watches.iter().take(1).flat_map(|first| &first.events);
+        let delivered: HashMap<u64, u64> =
+            events.map(|(delivery, event)| (event.revision, delivery.time)).collect();
+
+        let delay = |(revision, at): &(u64, u64)| Some(delivered.get(revision)?.saturating_sub(*at));
+        let mut delays: Vec<u64> = self.records.acknowledgements.lock().iter().filter_map(delay).collect();
+        delays.sort_unstable();
+
+        percents.map(|percent| {
+            delays.get(delays.len() * percent / 100).map_or(0.0, |micros| *micros as f64 / 1e3)
+        })
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.statistics.write_table(f, &self.observations.outages)?;
+        self.statistics.write_table(f, &self.outages)?;
         self.write_calls(f)?;
         self.write_reads_and_watches(f)?;
         for skipped in &self.skipped {

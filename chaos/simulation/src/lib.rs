@@ -20,7 +20,6 @@
 #![recursion_limit = "256"]
 
 mod agreement;
-mod checks;
 mod clients;
 mod damage;
 mod disk_contents;
@@ -28,14 +27,14 @@ mod faults;
 mod host;
 mod kubernetes;
 mod network;
-mod observations;
 mod operator;
 mod panics;
-mod random;
 mod simulation;
 mod trace;
 mod users;
 mod watchers;
+
+use pintle_chaos::{checks, observations, random};
 
 pub use damage::{Damage, Target};
 pub use host::is_repeatable;

@@ -3,7 +3,7 @@
 
 use crate::clients::Client;
 use crate::network::{Address, CLIENTS, RequestOptions};
-use crate::observations::{Watched, Written};
+use crate::observations::{Access, Written};
 use crate::simulation::HOSTS;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -23,36 +23,13 @@ const USER: &str = "user";
 /// It is short, so that rounds go on while a member does not respond.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A read or a write of the user.
-#[derive(Debug)]
-pub(crate) struct Access {
-    key: Bytes,
-    /// `None` for a read.
-    value: Option<Bytes>,
-    /// Whether the user had the right during the whole call. `None` if it was being revoked.
-    has_right: Option<bool>,
-    /// `None` if the call has failed for another reason than rights.
-    pub(crate) verdict: Option<Result<(), AuthError>>,
-}
+/// A client that acts as the user, and as the administrator who changes its rights.
+pub(crate) struct ChangingUser(pub(crate) Client);
 
-impl Access {
-    /// Checks that the verdict matches the right, and that a forbidden or denied write is not in the history.
-    pub(crate) fn violation(&self, complete: &Watched) -> Option<String> {
-        let is_allowed = self.verdict.map(|verdict| verdict.is_ok());
-        if self.has_right.zip(is_allowed).is_some_and(|(has_right, is_allowed)| has_right != is_allowed) {
-            return Some(format!("{self:?} contradicts an acknowledged change of rights"));
-        }
-
-        let value = self.value.as_ref().filter(|_| [self.has_right, is_allowed].contains(&Some(false)))?;
-        let events = complete.events.iter().filter(|(_, event)| event.key == self.key);
-        let version = events.flat_map(|(_, event)| &event.version).find(|version| version.value == *value)?;
-        Some(format!("{self:?} has written {version:?}"))
-    }
-}
-
-impl Client {
+impl ChangingUser {
     /// Enables authentication, and runs rounds until the run is over.
-    pub(crate) async fn work_as_user(mut self) {
+    pub(crate) async fn work(mut self) {
+        self.0.records.running_clients.fetch_add(1, Ordering::Relaxed);
         for name in ["root", USER] {
             self.ensure(Change::AddUser(User { name: name.into(), ..User::default() })).await;
             self.ensure(Change::AddRole(name.into())).await;
@@ -61,15 +38,15 @@ impl Client {
         }
         self.ensure(Change::Enabled(true)).await;
 
-        while !self.records.is_stopped.load(Ordering::Relaxed) {
+        while !self.0.records.is_stopped() {
             self.round().await;
-            sleep(Duration::from_millis(self.random.below(self.pause) + 1)).await;
+            self.0.rest().await;
         }
-        self.records.running_clients.fetch_sub(1, Ordering::Relaxed);
+        self.0.records.running_clients.fetch_sub(1, Ordering::Relaxed);
     }
 
     async fn round(&mut self) {
-        let key = Bytes::from(format!("/guarded/{}", self.value()));
+        let key = Bytes::from(format!("/guarded/{}", self.0.records.next_value()));
         let perm =
             Some(Permission { perm_type: Type::Readwrite.into(), key: key.clone(), range_end: Bytes::new() });
         let grant = Change::GrantPermission(pb::AuthRoleGrantPermissionRequest { name: USER.into(), perm });
@@ -81,7 +58,7 @@ impl Client {
         let revoke = Change::RevokePermission(revoke);
 
         // A grant is not repeated, because the first attempt could still be applied after the revocation.
-        let host = self.host();
+        let host = self.0.target();
         if !self.change(host, grant).await {
             return;
         }
@@ -97,8 +74,8 @@ impl Client {
 
     /// Repeats a change until it is acknowledged, or the run is over.
     async fn ensure(&mut self, change: Change) {
-        while !self.records.is_stopped.load(Ordering::Relaxed) {
-            let host = self.host();
+        while !self.0.records.is_stopped() {
+            let host = self.0.target();
             if self.change(host, change.clone()).await {
                 return;
             }
@@ -114,8 +91,10 @@ impl Client {
     async fn access_all(&self, key: &Bytes, has_right: Option<bool>) {
         let access =
             |host, value| self.access(host, Access { key: key.clone(), value, has_right, verdict: None });
-        let both = |host| [access(host, None), access(host, Some(Bytes::from(self.value().to_string())))];
-        join_all((0..HOSTS).filter(|host| self.net.up(*host).is_some()).flat_map(both)).await;
+        let both = |host| {
+            [access(host, None), access(host, Some(Bytes::from(self.0.records.next_value().to_string())))]
+        };
+        join_all((0..HOSTS).filter(|host| self.0.members.up(*host).is_some()).flat_map(both)).await;
     }
 
     async fn access(&self, host: Address, mut access: Access) {
@@ -131,11 +110,11 @@ impl Client {
 
         if let (Some(Ok(Some(header))), Some(value)) = (&verdict, access.value.clone()) {
             let revision = header.revision.cast_unsigned();
-            self.records.written.lock().push(Written { revision, keys: vec![access.key.clone()], value });
+            self.0.records.written.lock().push(Written { revision, keys: vec![access.key.clone()], value });
         }
         access.verdict = verdict.map(|verdict| verdict.map(drop));
-        self.net.note(format_args!("client {} on node {host}: {access:?}", self.number));
-        self.records.accesses.lock().push(access);
+        self.0.members.note(format_args!("client {} on node {host}: {access:?}", self.0.number));
+        self.0.records.accesses.lock().push(access);
     }
 
     /// Sends a request to a member. Returns `None` if it fails for another reason than users and rights.
@@ -145,7 +124,7 @@ impl Client {
         call: impl FnOnce(Node) -> F + Send + 'static,
     ) -> Option<Result<T, AuthError>> {
         let options = RequestOptions { from: CLIENTS, to: host, time: REQUEST_TIMEOUT, kind: "user" };
-        match self.net.call(options, move |node| call(node).map(Ok).boxed()).await {
+        match self.0.members.call(options, move |node| call(node).map(Ok).boxed()).await {
             Ok(Ok(response)) => Some(Ok(response)),
             Ok(Err(NodeError::Auth(error))) => Some(Err(error)),
             Ok(Err(_)) | Err(_) => None,

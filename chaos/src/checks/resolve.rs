@@ -2,18 +2,18 @@
 //! its event, and all others were never applied. Without this step the checker would have to consider hundreds of
 //! writes that may be applied at any later time.
 
+use super::calls::KeyEvent;
 use crate::history::{Call, CallOutcome, KeyRequest};
 use crate::keys::name;
-use crate::watch_history::KeyEvent;
 use bytes::Bytes;
 use pintle_storage::Revision;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 /// Returns the operations with the outcomes that the watch reveals, without those that were never applied. `events`
 /// contains all events of a complete watch, with the logical time of their delivery.
 ///
 /// The completeness of the watch is checked separately. Missing events can only cause additional violations.
-pub fn resolve(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
+pub(super) fn resolve(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
     let puts: HashMap<(&Bytes, u64), (Revision, i64)> = events
         .iter()
         .filter_map(|(event, at)| Some(((&event.key, event.value?), (event.revision, *at))))
@@ -35,18 +35,18 @@ fn resolve_put(call: &Call, puts: &HashMap<(&Bytes, u64), (Revision, i64)>) -> O
 }
 
 /// Assigns deletions. An event does not identify the request, so each deletion without an acknowledgement is attributed
-/// to the earliest request with an unknown outcome.
+/// to the earliest remaining request with an unknown outcome.
 fn resolve_deletes(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
     let is_deletion = |call: &&Call| call.request == KeyRequest::Delete;
     let acknowledged: BTreeSet<Revision> =
         calls.iter().filter(is_deletion).filter_map(|call| call.outcome.revision()).collect();
 
-    let mut earliest_by_key: BTreeMap<Bytes, &Call> = BTreeMap::new();
-    for call in calls.iter().filter(is_deletion).filter(|call| call.outcome == CallOutcome::Unknown) {
-        let earliest = earliest_by_key.entry(name(call.key)).or_insert(call);
-        if call.begun < earliest.begun {
-            *earliest = call;
-        }
+    let mut unknown: Vec<&Call> =
+        calls.iter().filter(is_deletion).filter(|call| call.outcome == CallOutcome::Unknown).collect();
+    unknown.sort_by_key(|call| call.begun);
+    let mut requests_by_key: BTreeMap<Bytes, VecDeque<&Call>> = BTreeMap::new();
+    for call in unknown {
+        requests_by_key.entry(name(call.key)).or_default().push_back(call);
     }
 
     let is_unacknowledged =
@@ -55,7 +55,8 @@ fn resolve_deletes(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
         .iter()
         .filter(is_unacknowledged)
         .filter_map(|(event, at)| {
-            let call = **earliest_by_key.get(&event.key)?;
+            let requests = requests_by_key.get_mut(&event.key)?;
+            let call = *requests.pop_front().filter(|call| call.begun < *at)?;
             Some(Call { outcome: CallOutcome::Written(event.revision), ended: *at, ..call })
         })
         .collect()
@@ -64,7 +65,7 @@ fn resolve_deletes(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::check_linearizable;
+    use crate::checks::calls::check_linearizable;
 
     fn is_linearizable(calls: &[Call]) -> bool {
         check_linearizable(calls).is_none()
@@ -104,6 +105,21 @@ mod tests {
         assert!(is_linearizable(&resolve(&[unknown, read(3)], &events)));
         assert!(!is_linearizable(&resolve(&[unknown, read(6)], &events)));
         assert!(is_linearizable(&[unknown, read(6)]), "undetected without the watch");
+    }
+
+    #[test]
+    fn unknown_delete_explains_only_one_deletion() {
+        let put = |value, revision, begun| {
+            call(KeyRequest::Put(value), CallOutcome::Written(Revision::new(revision)), begun, begun + 1)
+        };
+        let is_gone = |begun| call(KeyRequest::Get, CallOutcome::Found(None), begun, begun + 1);
+        let delete = call(KeyRequest::Delete, CallOutcome::Unknown, 0, i64::MAX);
+        let mut calls = vec![delete, put(1, 2, 1), is_gone(4), put(2, 4, 6), is_gone(9)];
+        let events = [event(2, Some(1), 2), event(3, None, 3), event(4, Some(2), 7), event(5, None, 8)];
+        assert!(!is_linearizable(&resolve(&calls, &events)));
+
+        calls.push(delete);
+        assert!(is_linearizable(&resolve(&calls, &events)));
     }
 
     #[test]

@@ -1,17 +1,18 @@
 //! Concurrent clients that record their observations.
+//!
+//! ```text
+//! client    one request after the other: reads, writes, compactions, and the leases of `leases`
+//! watcher   a watch that is restarted whenever it ends, on the streams of `updates`
+//! members   how both reach a cluster, which is real or simulated
+//! ```
 
-mod compaction;
-mod holders;
-mod outages;
-mod readers;
-mod slow;
+mod client;
+mod leases;
+mod members;
+mod updates;
 mod watcher;
-mod workload;
 
-pub(crate) use compaction::{compact, compactable};
-pub(crate) use holders::Holders;
-pub(crate) use outages::Outages;
-pub(crate) use readers::Readers;
-pub(crate) use slow::SlowWatchers;
-pub(crate) use watcher::{Watched, Watcher};
-pub(crate) use workload::{Rejections, Workload, is_full, put_until_acknowledged};
+pub use client::{Client, Operation};
+pub use members::{Members, Method};
+pub use updates::{Transport, Update, Updates, WatchOptions};
+pub use watcher::{Pace, Watcher};

@@ -1,131 +1,118 @@
-//! Watch of all keys from the first revision on, which is restarted whenever it ends.
+//! A watch that is restarted whenever it ends, and resumes after the last revision that it has received.
 
-use crate::failure::Failure;
+use super::{Members, Transport, Update, Updates, WatchOptions};
+use crate::observations::{Delivery, Watched};
+use crate::random::Random;
+use crate::records::Records;
 use futures_util::StreamExt;
-use pintle_chaos::history::History;
-use pintle_chaos::keys::PREFIX;
-use pintle_chaos::watch_history::{KeyEvent, WatchHistory};
-use pintle_storage::etcd::Etcd;
-use pintle_storage::{Error, KeyRange, Revision, Storage, WatchRequest, WatchUpdate};
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use pintle_storage::{Error, KeyRange};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
-/// Timeout for the watch to deliver the last event.
-const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
+/// One out of this many progress notifications makes a client disconnect.
+const DISCONNECT_RARITY: u64 = 12;
+/// Time after which it disconnects in any case, in milliseconds.
+const CONNECTED_FOR: Range<u64> = 500..8000;
 
-/// Interval of progress requests.
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Events with the times of their delivery.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Watched {
-    pub(crate) history: WatchHistory,
-    /// Logical time of each event.
-    pub(crate) at: Vec<i64>,
-    /// Real time of each event.
-    pub(crate) when: Vec<Instant>,
+/// How a watcher treats its watches. Times are in milliseconds.
+#[derive(Clone, Debug)]
+pub struct Pace {
+    /// Each start uses one of these.
+    pub transports: &'static [Transport],
+    /// A gRPC stream has a second watch, of one of these prefixes.
+    pub companions: &'static [&'static str],
+    /// Each start has an interval of progress requests from this range.
+    pub progress_interval: Range<u64>,
+    /// Maximum processing time of an update.
+    pub delay: u64,
+    /// Whether it ends its watches at random, as if it had disconnected.
+    pub disconnects: bool,
 }
 
-/// Running watch.
+/// Client with one watch.
 #[derive(Debug)]
-pub(crate) struct Watcher {
-    state: watch::Receiver<Watched>,
-    watching: JoinSet<Result<(), Error>>,
+pub struct Watcher<M> {
+    members: M,
+    random: Random,
+    records: Arc<Records>,
+    /// Index of its watch in the records.
+    index: usize,
+    pace: Pace,
 }
 
-/// State of the watch task.
-struct Watching {
-    storage: Arc<Etcd>,
-    history: Arc<History>,
-    state: watch::Sender<Watched>,
-    /// Random duration of each watch; `None` to stay connected.
-    lifetimes: Option<StdRng>,
-}
-
-impl Watcher {
-    /// Starts a watch. With a `reconnect_seed`, it reconnects at random times.
-    pub(crate) fn start(storage: Arc<Etcd>, history: &Arc<History>, reconnect_seed: Option<u64>) -> Watcher {
-        let (sender, state) = watch::channel(Watched::default());
-        let history = Arc::clone(history);
-        let lifetimes = reconnect_seed.map(StdRng::seed_from_u64);
-
-        let mut watching = JoinSet::new();
-        watching.spawn(Watching { storage, history, state: sender, lifetimes }.run());
-        Watcher { state, watching }
+impl<M: Members> Watcher<M> {
+    /// Adds the watch to the records.
+    pub fn new(members: M, random: Random, records: &Arc<Records>, watch: Watched, pace: Pace) -> Watcher<M> {
+        let mut watches = records.watches.lock();
+        watches.push(watch);
+        Watcher { members, random, records: Arc::clone(records), index: watches.len() - 1, pace }
     }
 
-    /// Revision of the last event.
-    pub(crate) fn revision(&self) -> Revision {
-        self.state.borrow().history.events.last().map_or(Revision::ZERO, |event| event.revision)
-    }
-
-    /// Waits until all events up to `revision` were delivered, and stops the watch.
-    pub(crate) async fn until(mut self, revision: Revision) -> Result<Watched, Failure> {
-        let is_delivered =
-            |watched: &Watched| watched.history.events.last().is_some_and(|last| last.revision >= revision);
-        tokio::select! {
-            // Missing events are detected by the checks.
-            _ = tokio::time::timeout(DELIVERY_TIMEOUT, self.state.wait_for(is_delivered)) => {}
-            Some(Ok(Err(error))) = self.watching.join_next() => return Err(Failure::Ended(error)),
-        }
-
-        self.watching.shutdown().await;
-        Ok(self.state.borrow().clone())
-    }
-}
-
-impl Watching {
-    async fn run(mut self) -> Result<(), Error> {
-        let mut next = Revision::FIRST;
+    /// Watches until it is dropped.
+    pub async fn work(mut self) {
         loop {
-            self.state.send_modify(|watched| watched.history.begun += 1);
-            match self.watch(&mut next).await {
-                Ok(()) | Err(Error::LeaderLost) => {}
-                Err(error) if error.may_retry() => {}
-                Err(error) => return Err(error),
+            let updates = self.begin();
+            match self.receive(updates).await {
+                Ok(()) | Err(Error::LeaderLost | Error::NotApplied(_)) => {}
+                Err(Error::Compacted { revision }) => {
+                    self.members.note(format_args!("a watch is restarted at the compact {revision:?}"));
+                    self.records.watches.lock()[self.index].skip_to(revision.get());
+                }
+                Err(error) => self.records.errors.lock().push(format!("a watch failed with {error:?}")),
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            sleep(Duration::from_millis(self.random.within(20, 70))).await;
         }
     }
 
-    /// Watches once, starting at `next`.
-    async fn watch(&mut self, next: &mut Revision) -> Result<(), Error> {
-        let lifetime_millis =
-            self.lifetimes.as_mut().map_or(u64::from(u32::MAX), |random| random.random_range(500..8000));
-        let deadline = Instant::now() + Duration::from_millis(lifetime_millis);
-        let request = WatchRequest::new(KeyRange::prefix(PREFIX)).from(*next);
-        let mut updates = self.storage.watch(request).await?;
+    fn begin(&mut self) -> Updates {
+        let mut watches = self.records.watches.lock();
+        let watch = &mut watches[self.index];
+        watch.begun += 1;
 
-        let mut requests = JoinSet::new();
-        requests.spawn(request_progress(Arc::clone(&self.storage)));
+        let Range { start, end } = self.pace.progress_interval;
+        let options = WatchOptions {
+            transport: self.random.choose(self.pace.transports),
+            range: watch.range.clone(),
+            prev: watch.prev,
+            from: watch.reached() + 1,
+            companion: KeyRange::prefix(self.random.choose(self.pace.companions)),
+            progress_interval: Duration::from_millis(self.random.within(start, end)),
+        };
+        self.members.watch(options, &mut self.random)
+    }
 
-        while let Ok(Some(update)) = timeout_at(deadline, updates.next()).await {
-            let update = update?;
-            *next = update.revision().next().max(*next);
-            if let WatchUpdate::Events(events) = update {
-                let at = self.history.now();
-                let when = Instant::now();
-                self.state.send_modify(|watched| {
-                    watched.at.extend(events.iter().map(|_| at));
-                    watched.when.extend(events.iter().map(|_| when));
-                    watched.history.events.extend(events.iter().map(KeyEvent::from));
-                });
+    /// Records updates until the watch ends, or the client disconnects.
+    async fn receive(&mut self, mut updates: Updates) -> Result<(), Error> {
+        let connected_for = self.random.within(CONNECTED_FOR.start, CONNECTED_FOR.end);
+        let deadline = Instant::now() + Duration::from_millis(connected_for);
+
+        loop {
+            let next = if self.pace.disconnects {
+                timeout_at(deadline, updates.next()).await.ok().flatten()
+            } else {
+                updates.next().await
+            };
+            let Some(update) = next.transpose()? else { return Ok(()) };
+
+            let is_progress = update.events.is_empty();
+            self.record(update);
+            if self.pace.delay > 0 {
+                sleep(Duration::from_millis(self.random.below(self.pace.delay))).await;
+            }
+            if self.pace.disconnects && is_progress && self.random.one_in(DISCONNECT_RARITY) {
+                return Ok(());
             }
         }
-        Ok(())
     }
-}
 
-/// Requests progress periodically, so that a restarted watch resumes after the last notification.
-async fn request_progress(storage: Arc<Etcd>) {
-    loop {
-        tokio::time::sleep(PROGRESS_INTERVAL).await;
-        // Without a leader there is no progress.
-        let _ = storage.request_progress().await;
+    fn record(&self, update: Update) {
+        self.members.note(format_args!("a watch has received all events up to {}", update.through));
+        let delivery = Delivery { time: self.members.now(), logical: self.records.history.now() };
+
+        let watch = &mut self.records.watches.lock()[self.index];
+        watch.events.extend(update.events.into_iter().map(|event| (delivery, event)));
+        watch.reach(update.through);
     }
 }

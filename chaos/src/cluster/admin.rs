@@ -218,7 +218,8 @@ impl Admin {
         list.members.into_iter().find(|member| member.peer_ur_ls.contains(&self.peer_urls[index]))
     }
 
-    fn channel(&self, index: usize) -> Result<Channel, Failure> {
+    /// Channel to a member, which connects at its first request.
+    pub(crate) fn channel(&self, index: usize) -> Result<Channel, Failure> {
         let endpoint = Endpoint::from_shared(self.client_urls[index].clone());
         let endpoint = endpoint.and_then(|endpoint| endpoint.tls_config(self.tls.clone()));
         let endpoint = endpoint.map_err(|error| self.unhealthy(format!("m{index}: {error}")))?;

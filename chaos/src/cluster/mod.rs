@@ -1,11 +1,13 @@
 //! Cluster of processes, each with its own data directory, disk and network namespace.
 
 mod admin;
+mod agreement;
 mod member;
 mod process;
 mod start;
 
 pub(crate) use admin::Admin;
+pub(crate) use agreement::{check_hashes, check_reversions};
 pub(crate) use member::{Bootstrap, Member, describe};
 pub(crate) use process::Process;
 pub(crate) use start::{Settings, find_binary};

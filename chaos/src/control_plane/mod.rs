@@ -12,6 +12,7 @@
 
 mod api;
 mod args;
+mod compaction;
 mod encryption;
 mod faults;
 mod full_disks;

@@ -3,10 +3,10 @@
 use super::api::{Api, CONFIG_MAPS, Response, config_map};
 use super::servers::{ApiServer, storage_flags};
 use super::{Args, second_storage};
-use crate::clients::Outages;
 use crate::cluster::{Cluster, HEAL_TIMEOUT, Member, Process};
 use crate::failure::Failure;
 use crate::nemesis::Nemesis;
+use crate::workload::Outages;
 use pintle_chaos::bounds::Bound;
 use pintle_launcher::{Relay, Signal};
 use std::net::SocketAddr;

@@ -1,8 +1,8 @@
 //! Report of a run, printed to the terminal.
 
-use crate::clients::Outages;
 use crate::failure::Failure;
 use crate::nemesis::Statistics;
+use crate::workload::Outages;
 use pintle_guarantees::{Evidence, Guarantee, Summary};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,5 +1,6 @@
 //! A run, in rounds. Each round has a new workload, whose history is checked and dropped at its end.
 
+use super::compaction::compact;
 use super::encryption::{self, Key, ROTATION};
 use super::faults::{API_FAULTS, ApiFault};
 use super::heartbeats::Heartbeats;
@@ -7,13 +8,12 @@ use super::plane::ControlPlane;
 use super::report::{Findings, Report};
 use super::steps::{Step, Steps};
 use super::{Args, full_disks, upgrade};
-use crate::clients::{Outages, compact};
-use crate::cluster::{Cluster, Settings, find_binary};
+use crate::cluster::{Cluster, Settings, check_hashes, check_reversions, find_binary};
 use crate::environment::Disk;
 use crate::failure::Failure;
 use crate::nemesis::{FAULTS, Fault, NO_FAULT, Nemesis, should_grow};
-use crate::observations::{check_hashes, check_reversions};
 use crate::run::progress;
+use crate::workload::Outages;
 use futures_util::FutureExt;
 use indicatif::ProgressBar;
 use pintle_guarantees::{Options, Summary, Workload, check, is_resting};
@@ -213,7 +213,7 @@ impl Run<'_> {
         if !self.args.small_disks {
             let storage = self.plane.cluster.client()?;
             let compactable = self.plane.nemesis.compactable;
-            compact(&storage, compactable, Revision::ZERO).await.map_err(Failure::Ended)?;
+            compact(&storage, compactable).await.map_err(Failure::Ended)?;
         }
         self.plane.nemesis.compactable = self.revision().await?;
 

@@ -4,9 +4,8 @@
 
 use super::Nemesis;
 use super::disks::within;
-use crate::cluster::{Admin, Bootstrap, Cluster, HEAL_TIMEOUT};
+use crate::cluster::{Admin, Bootstrap, Cluster, HEAL_TIMEOUT, check_hashes};
 use crate::failure::Failure;
-use crate::observations::check_hashes;
 use pintle_launcher::Log;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{Compare, Op, Relation, Storage, Target, Txn};
@@ -114,6 +113,9 @@ impl Nemesis {
         cluster.run(index)?;
 
         let compactable = self.compactable;
+        if work == Work::Compact {
+            self.compacted = compactable;
+        }
         let step = async || match work {
             Work::WriteSnapshot => grow_log(&storage).await,
             Work::Compact => {

@@ -3,10 +3,10 @@
 
 use super::Nemesis;
 use super::damage::files;
-use crate::clients::is_full;
 use crate::cluster::{Cluster, HEAL_TIMEOUT};
 use crate::environment::{Injection, SyscallFault};
 use crate::failure::Failure;
+use crate::workload::is_full;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
 use rand::Rng;

@@ -23,10 +23,10 @@ pub(crate) use disks::within;
 pub(crate) use fault::{FAULTS, Fault, NO_FAULT, should_grow};
 pub(crate) use statistics::Statistics;
 
-use crate::clients::Outages;
 use crate::cluster::{Cluster, Process};
 use crate::environment::LinkFault;
 use crate::failure::Failure;
+use crate::workload::Outages;
 use pintle_chaos::bounds::Bound;
 use pintle_storage::Revision;
 use rand::rngs::StdRng;
@@ -52,6 +52,8 @@ pub(crate) struct Nemesis {
     next_crash_point: usize,
     /// Revision up to which a fault may compact, because no client needs an earlier one.
     pub(crate) compactable: Revision,
+    /// Revision up to which a fault has last requested a compaction.
+    pub(crate) compacted: Revision,
     pub(crate) statistics: Statistics,
 }
 
@@ -65,6 +67,7 @@ impl Nemesis {
             current: NO_FAULT,
             next_crash_point: usize::from(seed.to_le_bytes()[0]),
             compactable: Revision::ZERO,
+            compacted: Revision::ZERO,
             statistics: Statistics::default(),
         }
     }

@@ -1,7 +1,7 @@
 //! Statistics of injected faults, and their table in reports.
 
 use super::NO_FAULT;
-use crate::clients::Outages;
+use crate::workload::Outages;
 use pintle_chaos::bounds::Bound;
 use std::collections::BTreeMap;
 use std::fmt;

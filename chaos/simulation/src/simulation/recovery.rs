@@ -2,7 +2,7 @@
 
 use super::run::Workload;
 use super::{SECOND, Simulation};
-use crate::checks::{FinalState, History};
+use crate::checks::{FinalState, Revisions};
 use crate::host::MEMBERS;
 use crate::observations::{Keys, Version};
 use bytes::Bytes;
@@ -32,7 +32,7 @@ impl Simulation {
 
     /// Restores all members, compares them with the history at the revision of the backup, and deletes all
     /// keys. Returns the revision after that; `None` if there is no backup, or after a violation.
-    pub(super) fn restore_and_clear(&mut self, history: &History) -> Option<u64> {
+    pub(super) fn restore_and_clear(&mut self, history: &Revisions) -> Option<u64> {
         let restored = self.restore()?;
         self.run_until("the restored cluster did not start", Simulation::is_settled);
 
@@ -40,7 +40,7 @@ impl Simulation {
         for address in 0..MEMBERS {
             let node = self.hosts[address].node()?;
             let found = keys(node, restored.revision);
-            if found.as_ref().ok() != expected {
+            if found.as_ref().ok() != expected.as_ref() {
                 let violation = format!("node {address} was restored with {found:?} instead of {expected:?}");
                 self.violations.push(violation);
             }

@@ -2,15 +2,13 @@
 //! a backup, and the phases are repeated.
 
 use super::{SECOND, Simulation};
-use crate::checks::{FIRST_REVISION, History, check};
-use crate::clients::{Client, Records};
-use crate::observations::Watched;
+use crate::checks::{FIRST_REVISION, Revisions, check};
+use crate::clients::{Client, KEYS, OPERATIONS, Records, probe};
 use crate::panics;
 use crate::random::Random;
-use crate::watchers::Watcher;
-use parking_lot::Mutex;
+use crate::users::ChangingUser;
+use crate::watchers::{Watcher, watches};
 use pintle_raftstore::executor;
-use pintle_storage::{KeyRange, Revision};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::task::JoinSet;
@@ -79,7 +77,7 @@ fn run(seed: u64, prints_trace: bool, has_users: bool) -> Outcome {
 impl Simulation {
     /// Runs clients and faults on a cluster that has no keys at `revision`. Returns the history if there was no
     /// violation.
-    fn run_workload(&mut self, revision: u64, duration: u64, outcome: &mut Outcome) -> Option<History> {
+    fn run_workload(&mut self, revision: u64, duration: u64, outcome: &mut Outcome) -> Option<Revisions> {
         let workload = self.start_workload(revision);
         self.pending.lock().makes_random_changes = !self.random.one_in(3);
         self.inject_faults(&workload, duration);
@@ -101,7 +99,7 @@ impl Simulation {
         self.check_members();
         let final_state = self.final_state();
         outcome.revisions += final_state.revision - revision;
-        let checked = check(&workload.records, &workload.watched(), revision, &final_state);
+        let checked = check(&workload.records, revision, &final_state);
         self.violations.extend(checked.violations);
         if self.violations.is_empty() { Some(checked.history) } else { None }
     }
@@ -141,30 +139,28 @@ impl Simulation {
 
     /// Starts clients, and watches of all changes after `revision`.
     pub(super) fn start_workload(&mut self, revision: u64) -> Workload {
-        let mut workload = Workload { records: Arc::default(), watched: Vec::new(), tasks: JoinSet::new() };
+        let mut workload = Workload { records: Arc::default(), tasks: JoinSet::new() };
         workload.records.last_write.store(self.net.now(), Ordering::Relaxed);
 
         let pause = self.random.choose(&[20, 80, 200]);
         for number in 0..CLIENTS {
-            workload.records.running_clients.fetch_add(1, Ordering::Relaxed);
             let client = self.client(number, pause, &workload);
-            workload.tasks.spawn_on(client.work(), self.clients.handle());
+            workload.tasks.spawn_on(client.work(&OPERATIONS), self.clients.handle());
         }
         let prober = self.client(CLIENTS, pause, &workload);
-        workload.tasks.spawn_on(prober.probe(), self.clients.handle());
+        workload.tasks.spawn_on(probe(prober), self.clients.handle());
 
         if self.has_users {
             for number in CLIENTS + 1..=CLIENTS + 2 {
-                workload.records.running_clients.fetch_add(1, Ordering::Relaxed);
                 let user = self.client(number, 500, &workload);
-                workload.tasks.spawn_on(user.work_as_user(), self.clients.handle());
+                workload.tasks.spawn_on(ChangingUser(user).work(), self.clients.handle());
             }
         }
 
-        let from = Revision::new(revision).next();
-        self.start_watch(&mut workload, Watched::new(KeyRange::prefix("/"), false), from, 0);
-        self.start_watch(&mut workload, Watched::new(KeyRange::prefix("/"), true), from, 300);
-        self.start_watch(&mut workload, Watched::new(KeyRange::prefix("/together/"), true), from, 1500);
+        for (watch, pace) in watches(revision, self.has_users) {
+            let watcher = Watcher::new(self.net.clone(), self.random.fork(), &workload.records, watch, pace);
+            workload.tasks.spawn_on(watcher.work(), self.clients.handle());
+        }
 
         workload
     }
@@ -172,40 +168,25 @@ impl Simulation {
     fn client(&mut self, number: u32, pause: u64, workload: &Workload) -> Client {
         Client {
             number,
-            net: self.net.clone(),
+            members: self.net.clone(),
+            keys: KEYS,
             random: self.random.fork(),
             records: Arc::clone(&workload.records),
             pause,
         }
-    }
-
-    fn start_watch(&mut self, workload: &mut Workload, watched: Watched, from: Revision, slow: u64) {
-        let watched = Arc::new(Mutex::new(watched));
-        workload.watched.push(Arc::clone(&watched));
-        let watcher = Watcher {
-            net: self.net.clone(),
-            random: self.random.fork(),
-            records: Arc::clone(&workload.records),
-            watched,
-            slow,
-            has_users: self.has_users,
-        };
-        workload.tasks.spawn_on(watcher.work(from), self.clients.handle());
     }
 }
 
 /// Running clients and watches. They stop when this is dropped.
 pub(super) struct Workload {
     pub(super) records: Arc<Records>,
-    /// The first one is the complete watch.
-    watched: Vec<Arc<Mutex<Watched>>>,
     tasks: JoinSet<()>,
 }
 
 impl Workload {
     /// Lets the clients end after their current operations. The watches continue.
     pub(super) fn stop_clients(&self) {
-        self.records.is_stopped.store(true, Ordering::Relaxed);
+        self.records.stop();
     }
 
     pub(super) fn has_clients(&self) -> bool {
@@ -214,10 +195,6 @@ impl Workload {
 
     /// Revision up to which the complete watch has received all events.
     pub(super) fn delivered(&self) -> u64 {
-        self.watched[0].lock().reached()
-    }
-
-    pub(super) fn watched(&self) -> Vec<Watched> {
-        self.watched.iter().map(|watched| watched.lock().clone()).collect()
+        self.records.delivered()
     }
 }

@@ -5,53 +5,56 @@ use rand::{Rng, SeedableRng};
 
 /// Deterministic random number generator. Each component has its own, so that they do not influence each other.
 #[derive(Clone, Debug)]
-pub(crate) struct Random(StdRng);
+pub struct Random(StdRng);
 
 impl Random {
-    pub(crate) fn new(seed: u64) -> Random {
+    /// The same seed gives the same numbers.
+    pub fn new(seed: u64) -> Random {
         Random(StdRng::seed_from_u64(seed))
     }
 
     /// Derives an independent generator.
-    pub(crate) fn fork(&mut self) -> Random {
+    pub fn fork(&mut self) -> Random {
         Random::new(self.0.random())
     }
 
-    pub(crate) fn number(&mut self) -> u64 {
+    /// Any number.
+    pub fn number(&mut self) -> u64 {
         self.0.random()
     }
 
     /// Number below `bound`, which must not be 0.
-    pub(crate) fn below(&mut self, bound: u64) -> u64 {
+    pub fn below(&mut self, bound: u64) -> u64 {
         self.0.random_range(0..bound)
     }
 
     /// Number from `start` up to, but not including, `end`.
-    pub(crate) fn within(&mut self, start: u64, end: u64) -> u64 {
+    pub fn within(&mut self, start: u64, end: u64) -> u64 {
         self.0.random_range(start..end)
     }
 
-    pub(crate) fn one_in(&mut self, rarity: u64) -> bool {
+    /// True in one out of this many calls.
+    pub fn one_in(&mut self, rarity: u64) -> bool {
         self.below(rarity) == 0
     }
 
     /// Index below `length`; 0 if that is 0.
-    pub(crate) fn index(&mut self, length: usize) -> usize {
+    pub fn index(&mut self, length: usize) -> usize {
         self.below(length.max(1) as u64) as usize
     }
 
     /// Random element; `None` if the slice is empty.
-    pub(crate) fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
+    pub fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         items.get(self.index(items.len()))
     }
 
     /// Random element of a slice that is not empty.
-    pub(crate) fn choose<T: Copy>(&mut self, items: &[T]) -> T {
+    pub fn choose<T: Copy>(&mut self, items: &[T]) -> T {
         items[self.index(items.len())]
     }
 
     /// Random element, by the relative frequencies.
-    pub(crate) fn choose_weighted<T: Copy>(&mut self, weights: &[(T, u64)]) -> T {
+    pub fn choose_weighted<T: Copy>(&mut self, weights: &[(T, u64)]) -> T {
         let mut drawn = self.below(weights.iter().map(|(_, weight)| weight).sum());
         for &(item, weight) in weights {
             if drawn < weight {
