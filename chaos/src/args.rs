@@ -1,8 +1,10 @@
 //! Flags of `pintle-chaos`.
 
 use crate::failure::Failure;
+use crate::length::{Length, minutes};
 use crate::nemesis::{FAULTS, Fault};
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// Heading of the flags that apply without a command.
 const STORAGE_TEST: &str = "Options of the storage test";
@@ -16,6 +18,7 @@ Examples:
     pintle-chaos control-plane
   The same with the storage cluster alone:
     pintle-chaos --minutes 10
+    pintle-chaos --seed 42 --faults 5
     pintle-chaos --seed 42 --nodes 5 --only power-loss,flip-state";
 
 /// Check that a Kubernetes control plane keeps its guarantees during faults
@@ -31,8 +34,11 @@ pub(crate) struct Args {
     #[arg(help_heading = STORAGE_TEST, long)]
     pub(crate) seed: Option<u64>,
     /// Duration of the storage test
-    #[arg(help_heading = STORAGE_TEST, long, default_value_t = 1.0)]
-    pub(crate) minutes: f64,
+    #[arg(help_heading = STORAGE_TEST, long, default_value = "1", value_parser = minutes)]
+    minutes: Duration,
+    /// Number of faults, in place of --minutes; with --seed, the run has the same faults on a slow machine
+    #[arg(help_heading = STORAGE_TEST, long, value_name = "COUNT", conflicts_with = "minutes", value_parser = clap::value_parser!(u64).range(1..))]
+    faults: Option<u64>,
     /// Minimum number of processes to kill, even if it takes longer
     #[arg(help_heading = STORAGE_TEST, long, default_value_t = 0)]
     pub(crate) kills: usize,
@@ -67,8 +73,12 @@ pub(crate) enum Command {
 }
 
 impl Args {
+    pub(crate) fn length(&self) -> Length {
+        self.faults.map_or(Length::Time(self.minutes), Length::Faults)
+    }
+
     /// Selected faults; empty for all.
-    pub(crate) fn faults(&self) -> Result<Vec<Fault>, Failure> {
+    pub(crate) fn selected_faults(&self) -> Result<Vec<Fault>, Failure> {
         let fault = |name: &String| {
             let found = FAULTS.iter().find(|(_, known, _)| known == name);
             found.map(|(fault, ..)| *fault).ok_or_else(|| Failure::UnknownFault(name.clone()))

@@ -15,6 +15,7 @@ mod control_plane;
 mod environment;
 mod failure;
 mod https;
+mod length;
 mod nemesis;
 mod report;
 mod run;

@@ -7,23 +7,21 @@ use crate::failure::Failure;
 use crate::nemesis::{FAULTS, NO_FAULT, Nemesis, should_grow};
 use crate::report::Report;
 use crate::workload::{Outages, Workload};
-use indicatif::{ProgressBar, ProgressStyle};
 use pintle_chaos::checks::{FinalState, check};
 use pintle_storage::Revision;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
 
 /// Runs the test, and returns its report.
 pub(crate) async fn run(args: &Args, skip_reason: Option<String>) -> Result<Report, Failure> {
-    let mut faults = args.faults()?;
+    let mut faults = args.selected_faults()?;
     if faults.is_empty() {
         faults = FAULTS.iter().map(|(fault, ..)| *fault).collect();
     }
 
     let seed = args.seed.unwrap_or_else(rand::random);
-    let Args { nodes, clients, minutes, .. } = *args;
-    println!("chaos: seed {seed}, {nodes} members, {clients} clients, {minutes} minutes");
+    let Args { nodes, clients, .. } = *args;
+    println!("chaos: seed {seed}, {nodes} members, {clients} clients, {}", args.length());
 
     let mut cluster = Cluster::prepare(Settings {
         members: nodes.into(),
@@ -79,7 +77,7 @@ pub(crate) async fn run(args: &Args, skip_reason: Option<String>) -> Result<Repo
     })
 }
 
-/// Injects faults until the duration is over and enough processes were killed.
+/// Injects faults until the run has its length and enough processes were killed.
 async fn inject(
     args: &Args,
     nemesis: &mut Nemesis,
@@ -87,14 +85,16 @@ async fn inject(
     workload: &Workload,
 ) -> Result<(), Failure> {
     let begun = Instant::now();
-    let duration = Duration::from_secs_f64((args.minutes * 60.0).max(1.0));
-    let progress = progress(duration);
+    let length = args.length();
+    let progress = length.progress();
+    let mut faults = 0;
 
-    while begun.elapsed() < duration || nemesis.statistics.kills() < args.kills {
+    while !length.is_reached(begun.elapsed(), faults) || nemesis.statistics.kills() < args.kills {
         nemesis.inject(cluster).await?;
+        faults += 1;
         nemesis.compactable = Revision::new(workload.records.delivered());
 
-        progress.set_position(begun.elapsed().as_secs().min(duration.as_secs()));
+        progress.set_position(length.position(begun.elapsed(), faults));
         progress.set_message(format!(
             "{}, {} operations",
             nemesis.statistics.totals(),
@@ -119,13 +119,4 @@ async fn finish(
     check_hashes(cluster, Revision::new(end.revision), &mut nemesis.statistics.violations).await?;
     check_reversions(cluster, &mut nemesis.statistics);
     Ok(end)
-}
-
-/// Progress bar of a run with this duration.
-pub(crate) fn progress(duration: Duration) -> ProgressBar {
-    let bar = ProgressBar::new(duration.as_secs());
-    if let Ok(style) = ProgressStyle::with_template("{bar:30} {pos}/{len} s  {msg}") {
-        bar.set_style(style);
-    }
-    bar
 }

@@ -2,6 +2,7 @@
 
 use super::encryption::ROTATION;
 use super::faults::API_FAULTS;
+use crate::length::{Length, minutes};
 use crate::nemesis::FAULTS;
 use clap::builder::PossibleValuesParser;
 use std::path::PathBuf;
@@ -39,7 +40,10 @@ pub(crate) struct Args {
     pub(super) seed: Option<u64>,
     /// Time during which faults are injected
     #[arg(long = "minutes", value_name = "MINUTES", default_value = "1", value_parser = minutes)]
-    pub(super) duration: Duration,
+    duration: Duration,
+    /// Number of faults, in place of --minutes; with --seed, the run has the same faults on a slow machine
+    #[arg(long, value_name = "COUNT", conflicts_with = "duration", value_parser = clap::value_parser!(u64).range(1..))]
+    faults: Option<u64>,
     /// Minimum number of processes to kill, even if it takes longer; without --only, kills are the only faults
     #[arg(long, default_value_t = 0)]
     pub(super) kills: usize,
@@ -55,7 +59,7 @@ pub(crate) struct Args {
     /// Number of API servers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=7))]
     apiservers: u8,
-    /// Number of ConfigMaps, of Pods and of custom resources that seldom change [default: 2000; 200 on small disks or in less than a minute]
+    /// Number of ConfigMaps, of Pods and of custom resources that seldom change [default: 2000; 200 on small disks, with --faults, or in less than a minute]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(..=10_000))]
     objects: Option<u16>,
     /// Run one API server with embedded storage, in place of members and API servers
@@ -91,8 +95,13 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    pub(super) fn length(&self) -> Length {
+        self.faults.map_or(Length::Time(self.duration), Length::Faults)
+    }
+
     pub(super) fn resting_objects(&self) -> usize {
-        let default = if self.small_disks || self.duration < Duration::from_secs(60) { 200 } else { 2000 };
+        let is_long = matches!(self.length(), Length::Time(time) if time >= Duration::from_secs(60));
+        let default = if is_long && !self.small_disks { 2000 } else { 200 };
 
         self.objects.unwrap_or(default).into()
     }
@@ -122,13 +131,6 @@ fn names() -> impl Iterator<Item = &'static str> {
     let of_storage = FAULTS.iter().map(|(_, name, _)| *name);
 
     of_api_servers.chain(of_storage).chain([ROTATION])
-}
-
-fn minutes(text: &str) -> Result<Duration, String> {
-    let duration =
-        text.parse().ok().and_then(|minutes: f64| Duration::try_from_secs_f64(minutes * 60.0).ok());
-
-    duration.ok_or_else(|| "expected a number of minutes, such as 10 or 0.5".to_owned())
 }
 
 #[cfg(test)]
@@ -162,6 +164,8 @@ mod tests {
             "--only flood",
             "--minutes=-1",
             "--minutes NaN",
+            "--faults 0",
+            "--faults 3 --minutes 1",
             "--apiservers 1",
             "--embedded --nodes 3",
             "--max-cluster-version 3",

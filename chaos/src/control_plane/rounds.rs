@@ -11,8 +11,8 @@ use super::{Args, full_disks, upgrade};
 use crate::cluster::{Cluster, Settings, check_hashes, check_reversions, find_binary};
 use crate::environment::Disk;
 use crate::failure::Failure;
+use crate::length::Length;
 use crate::nemesis::{FAULTS, Fault, NO_FAULT, Nemesis, should_grow};
-use crate::run::progress;
 use crate::workload::Outages;
 use futures_util::FutureExt;
 use indicatif::ProgressBar;
@@ -111,8 +111,10 @@ struct Run<'a> {
     key: Key,
     /// Time spent on faults and steps.
     elapsed: Duration,
-    /// The same at the end of the run. It exceeds that of the flag after an extension.
-    duration: Duration,
+    /// Number of faults that were chosen, without steps.
+    faults: u64,
+    /// It differs from that of the flags after an extension.
+    length: Length,
     findings: Findings,
     progress: ProgressBar,
 }
@@ -126,16 +128,17 @@ impl Run<'_> {
             steps: Steps::new(),
             key: Key::first(seed),
             elapsed: Duration::ZERO,
-            duration: args.duration,
+            faults: 0,
+            length: args.length(),
             findings: Findings::default(),
-            progress: progress(args.duration),
+            progress: args.length().progress(),
         }
     }
 
     async fn all_rounds(&mut self, grows: bool, outages: &Arc<Outages>) -> Result<(), Failure> {
         self.prepare_modes()?;
         self.plane.start(grows, outages).await?;
-        if self.steps.is_empty() && self.choose(true).is_none() {
+        if self.steps.is_empty() && self.choose().is_none() {
             return Err(Failure::NoFault);
         }
 
@@ -156,7 +159,7 @@ impl Run<'_> {
                     break;
                 }
                 let Some(extension) = extensions.next() else { break };
-                self.duration = self.elapsed + extension;
+                self.length = Length::Time(self.elapsed + extension);
             }
 
             // First, so that the backup has the objects of the round.
@@ -200,7 +203,8 @@ impl Run<'_> {
     }
 
     fn needs_faults(&self) -> bool {
-        self.elapsed < self.duration || self.plane.nemesis.statistics.kills() < self.args.kills
+        !self.length.is_reached(self.elapsed, self.faults)
+            || self.plane.nemesis.statistics.kills() < self.args.kills
     }
 
     fn has_violations(&self) -> bool {
@@ -246,13 +250,19 @@ impl Run<'_> {
 
         loop {
             let begun = Instant::now();
-            let may_restore = self.elapsed - start >= TIME_BEFORE_RESTORE.min(self.args.round / 2);
             let has_steps = !self.steps.is_empty();
             let wants_fault = !has_steps || self.needs_faults() || self.steps.has_upgrade();
-            let choice = if wants_fault { self.choose(may_restore) } else { None };
+            let choice = if wants_fault { self.choose() } else { None };
+            self.faults += u64::from(choice.is_some());
 
             match choice {
-                Some(Choice::Api(fault)) if fault.is_restore() => return Ok(Some(fault)),
+                Some(Choice::Api(fault)) if fault.is_restore() => {
+                    // It waits, because the choice of a fault must not depend on the time.
+                    let earliest = start + TIME_BEFORE_RESTORE.min(self.args.round / 2);
+                    tokio::time::sleep(earliest.saturating_sub(self.elapsed)).await;
+                    self.elapsed += begun.elapsed();
+                    return Ok(Some(fault));
+                }
                 Some(choice) => self.inject(choice).await?,
                 None if has_steps => {}
                 None => self.plane.nemesis.sleep(500..1000).await,
@@ -270,7 +280,7 @@ impl Run<'_> {
     }
 
     /// The next fault; `None` if none is possible.
-    fn choose(&mut self, may_restore: bool) -> Option<Choice> {
+    fn choose(&mut self) -> Option<Choice> {
         let args = self.args;
         let is_mixed = self.steps.has_upgrade();
         let is_wanted = |fault: Fault| {
@@ -284,14 +294,10 @@ impl Run<'_> {
 
         // The manual has one procedure at a time, and an extension must not cause the next one.
         let may_begin_procedure =
-            self.steps.is_empty() && self.duration == args.duration && self.needs_faults();
+            self.steps.is_empty() && self.length == args.length() && self.needs_faults();
 
         for (fault, name, usual) in API_FAULTS {
-            let is_allowed = match fault {
-                ApiFault::Restore | ApiFault::RestoreTwice => may_begin_procedure && may_restore,
-                ApiFault::FillDisks => may_begin_procedure,
-                _ => true,
-            };
+            let is_allowed = may_begin_procedure || !(fault.is_restore() || fault == ApiFault::FillDisks);
             if is_allowed && args.wants(name) && fault.is_possible(&self.plane) {
                 weights.push((Choice::Api(fault), self.plane.nemesis.statistics.weight(name, usual)));
             }
@@ -301,7 +307,7 @@ impl Run<'_> {
             weights.push((Choice::Rotation, ROTATION_WEIGHT));
         }
 
-        let chosen = weights.choose_weighted(&mut self.plane.nemesis.random, |(_, weight)| *weight);
+        let chosen = weights.choose_weighted(&mut self.plane.nemesis.schedule, |(_, weight)| *weight);
         chosen.ok().map(|(choice, _)| *choice)
     }
 
@@ -313,7 +319,7 @@ impl Run<'_> {
         }
 
         // A step needs a healthy control plane.
-        if self.plane.nemesis.random.random_bool(MEASURED_SHARE) || !self.steps.is_empty() {
+        if self.plane.nemesis.schedule.random_bool(MEASURED_SHARE) || !self.steps.is_empty() {
             self.plane.heal().await?;
         } else if matches!(choice, Choice::Api(_)) {
             self.plane.nemesis.expect_progress().await;
@@ -396,7 +402,7 @@ impl Run<'_> {
         let totals = self.plane.nemesis.statistics.totals();
         let requests = self.findings.requests + workload.history().requests();
 
-        self.progress.set_position(self.elapsed.min(self.args.duration).as_secs());
+        self.progress.set_position(self.args.length().position(self.elapsed, self.faults));
         self.progress.set_message(format!("{totals}, {requests} requests"));
     }
 }

@@ -43,6 +43,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(5);
 /// Injects one fault after the other.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
+    /// It chooses the faults. How often it is used depends on nothing but the seed and the flags.
+    pub(crate) schedule: StdRng,
+    /// It makes the choices within a fault. Their number depends on timing, so each fault begins with a new seed.
     pub(crate) random: StdRng,
     selected: Vec<(Fault, u32)>,
     outages: Arc<Outages>,
@@ -61,6 +64,7 @@ impl Nemesis {
     /// It injects nothing until faults are [selected](Self::select).
     pub(crate) fn new(seed: u64, outages: &Arc<Outages>) -> Nemesis {
         Nemesis {
+            schedule: StdRng::seed_from_u64(seed),
             random: StdRng::seed_from_u64(seed),
             selected: Vec::new(),
             outages: Arc::clone(outages),
@@ -93,7 +97,7 @@ impl Nemesis {
     /// Injects a random fault, and returns at its end.
     pub(crate) async fn inject_without_pause(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let weight = |(fault, usual): &(Fault, u32)| self.statistics.weight(fault.name(), *usual);
-        let Ok(&(fault, _)) = self.selected.choose_weighted(&mut self.random, weight) else {
+        let Ok(&(fault, _)) = self.selected.choose_weighted(&mut self.schedule, weight) else {
             self.sleep(500..1000).await;
             return Ok(());
         };
@@ -146,6 +150,7 @@ impl Nemesis {
     /// Counts a fault, and attributes everything to it until the next one.
     pub(crate) fn begin(&mut self, name: &'static str) {
         self.current = name;
+        self.random = StdRng::from_rng(&mut self.schedule);
         self.outages.begin(name);
         self.statistics.faults.entry(name).or_default().times += 1;
     }
