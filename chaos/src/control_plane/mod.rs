@@ -12,13 +12,13 @@
 
 mod api;
 mod args;
+mod compaction;
 mod encryption;
 mod faults;
 mod full_disks;
 mod heartbeats;
 mod markers;
 mod plane;
-mod relay;
 mod report;
 mod restore;
 mod rounds;

@@ -23,10 +23,10 @@ pub(crate) use disks::within;
 pub(crate) use fault::{FAULTS, Fault, NO_FAULT, should_grow};
 pub(crate) use statistics::Statistics;
 
-use crate::clients::Outages;
 use crate::cluster::{Cluster, Process};
 use crate::environment::LinkFault;
 use crate::failure::Failure;
+use crate::workload::Outages;
 use pintle_chaos::bounds::Bound;
 use pintle_storage::Revision;
 use rand::rngs::StdRng;
@@ -43,6 +43,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(5);
 /// Injects one fault after the other.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
+    /// It chooses the faults. How often it is used depends on nothing but the seed and the flags.
+    pub(crate) schedule: StdRng,
+    /// It makes the choices within a fault. Their number depends on timing, so each fault begins with a new seed.
     pub(crate) random: StdRng,
     selected: Vec<(Fault, u32)>,
     outages: Arc<Outages>,
@@ -52,6 +55,8 @@ pub(crate) struct Nemesis {
     next_crash_point: usize,
     /// Revision up to which a fault may compact, because no client needs an earlier one.
     pub(crate) compactable: Revision,
+    /// Revision up to which a fault has last requested a compaction.
+    pub(crate) compacted: Revision,
     pub(crate) statistics: Statistics,
 }
 
@@ -59,12 +64,14 @@ impl Nemesis {
     /// It injects nothing until faults are [selected](Self::select).
     pub(crate) fn new(seed: u64, outages: &Arc<Outages>) -> Nemesis {
         Nemesis {
+            schedule: StdRng::seed_from_u64(seed),
             random: StdRng::seed_from_u64(seed),
             selected: Vec::new(),
             outages: Arc::clone(outages),
             current: NO_FAULT,
             next_crash_point: usize::from(seed.to_le_bytes()[0]),
             compactable: Revision::ZERO,
+            compacted: Revision::ZERO,
             statistics: Statistics::default(),
         }
     }
@@ -90,7 +97,7 @@ impl Nemesis {
     /// Injects a random fault, and returns at its end.
     pub(crate) async fn inject_without_pause(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let weight = |(fault, usual): &(Fault, u32)| self.statistics.weight(fault.name(), *usual);
-        let Ok(&(fault, _)) = self.selected.choose_weighted(&mut self.random, weight) else {
+        let Ok(&(fault, _)) = self.selected.choose_weighted(&mut self.schedule, weight) else {
             self.sleep(500..1000).await;
             return Ok(());
         };
@@ -143,6 +150,7 @@ impl Nemesis {
     /// Counts a fault, and attributes everything to it until the next one.
     pub(crate) fn begin(&mut self, name: &'static str) {
         self.current = name;
+        self.random = StdRng::from_rng(&mut self.schedule);
         self.outages.begin(name);
         self.statistics.faults.entry(name).or_default().times += 1;
     }
