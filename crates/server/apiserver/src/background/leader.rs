@@ -3,22 +3,21 @@
 //!
 //! Upstream: leaderelection.LeaderElector
 
-use futures_util::future::select;
 use metrics::gauge;
 use pintle_config::LeaseTimes;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Value};
 use pintle_sources::micro_time;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
+use tokio_util::sync::CancellationToken;
 
 pub(super) const NAMESPACE: &str = "kube-system";
 /// Interval at which a Lease of somebody else is read from the watch cache.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Time for giving up the Lease at a shutdown.
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time for giving up the Lease at a shutdown, which includes the rest of a write that has begun.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The last change of a Lease that this server has seen.
 #[derive(Debug, Default)]
@@ -57,33 +56,31 @@ pub(super) async fn lead<F: Future<Output = ()>>(
     end: impl Future<Output = ()>,
 ) {
     let _delays_the_shutdown = server.lifecycle.pre_shutdown_hooks.token();
-    let identity = identity(server);
-    let mut candidate =
-        Candidate { server, name, times, identity, observed: Observation::default(), is_holder: false };
-    let is_leader = gauge!("leader_election_master_status", "name" => name);
-    is_leader.set(0);
+    let ending = server.lifecycle.stopping.announced.child_token();
+    let mut candidate = Candidate {
+        server,
+        name,
+        times,
+        identity: identity(server),
+        ending: &ending,
+        observed: Observation::default(),
+        is_holder: false,
+    };
 
     let terms = async {
-        loop {
-            let started = Instant::now();
-            let is_claimed = candidate.claim().await;
-            if is_claimed {
-                tracing::info!(lease = name, "this server is the leader");
-                is_leader.set(1);
-                tokio::select! {
-                    () = work() => return,
-                    () = candidate.keep_renewing(started) => tracing::warn!(lease = name, "this server has lost its Lease"),
-                }
-                is_leader.set(0);
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        candidate.campaign(work).await;
+        candidate.release().await
     };
-    server.lifecycle.stopping.announced.run_until_cancelled(select(pin!(terms), pin!(end))).await;
-
-    is_leader.set(0);
-    let released = timeout(RELEASE_TIMEOUT, candidate.release()).await;
-    if !matches!(released, Ok(Ok(()))) {
+    let deadline = async {
+        ending.run_until_cancelled(end).await;
+        ending.cancel();
+        sleep(RELEASE_TIMEOUT).await;
+    };
+    let is_released = tokio::select! {
+        released = terms => released.is_ok(),
+        () = deadline => false,
+    };
+    if !is_released {
         tracing::info!(lease = name, "Lease not released; another server takes over when it has expired");
     }
 }
@@ -104,22 +101,53 @@ struct Candidate<'a> {
     name: &'static str,
     times: LeaseTimes,
     identity: String,
+    /// Cancels the work and the pauses, but no write: storage would still apply that, unknown to the release.
+    ending: &'a CancellationToken,
     observed: Observation,
     /// Whether this server has written the Lease, and has seen no other holder since.
     is_holder: bool,
 }
 
 impl Candidate<'_> {
-    /// Renews the Lease, which was last written after `renewed`, for as long as that works.
-    async fn keep_renewing(&mut self, mut renewed: Instant) {
-        loop {
-            sleep(self.times.retry_period).await;
+    /// Runs `work` whenever this server holds the Lease. Returns when the candidacy ends.
+    async fn campaign<F: Future<Output = ()>>(&mut self, work: impl Fn() -> F) {
+        let is_leader = gauge!("leader_election_master_status", "name" => self.name);
+        is_leader.set(0);
 
+        let ending = self.ending;
+        while !ending.is_cancelled() {
+            let started = Instant::now();
+            if self.claim().await {
+                tracing::info!(lease = self.name, "this server is the leader");
+                let term = ending.child_token();
+                let working = async {
+                    is_leader.set(1);
+                    if term.run_until_cancelled(work()).await.is_some() {
+                        ending.cancel();
+                    }
+                    is_leader.set(0);
+                };
+                let renewing = async {
+                    self.keep_renewing(started).await;
+                    term.cancel();
+                };
+                tokio::join!(working, renewing);
+            }
+            ending.run_until_cancelled(sleep(POLL_INTERVAL)).await;
+        }
+    }
+
+    /// Renews the Lease, which was last written after `renewed`, until that fails or the candidacy ends.
+    async fn keep_renewing(&mut self, mut renewed: Instant) {
+        while self.ending.run_until_cancelled(sleep(self.times.retry_period)).await.is_some() {
             let started = Instant::now();
             match timeout_at(renewed + self.times.renew_deadline, self.claim()).await {
                 Ok(true) => renewed = started,
                 Ok(false) if self.is_holder && started < renewed + self.times.renew_deadline => {}
-                Ok(false) | Err(_) => return,
+                Ok(false) | Err(_) => {
+                    tracing::warn!(lease = self.name, "this server has lost its Lease");
+                    return;
+                }
             }
         }
     }
@@ -183,7 +211,17 @@ impl Candidate<'_> {
         ])
     }
 
+    /// Removes this server from the Lease. A renewal that has timed out may still be stored meanwhile.
     async fn release(&self) -> Result<(), Status> {
+        loop {
+            match self.try_release().await {
+                Err(status) if status.code == 409 => sleep(POLL_INTERVAL).await,
+                released => return released,
+            }
+        }
+    }
+
+    async fn try_release(&self) -> Result<(), Status> {
         if !self.is_holder {
             return Ok(());
         }
