@@ -69,7 +69,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     if !server.config.is_frozen_copy() {
         spawn(repair::run(shared()).boxed());
         spawn(membership::expired_leases::run(shared()).boxed());
-        membership::start(server);
+        membership::start(server).into_iter().for_each(spawn);
     }
 
     if let Some(reloading) = admission_manifests::start(shared()) {

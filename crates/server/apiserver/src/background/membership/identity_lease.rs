@@ -32,7 +32,8 @@ struct IdentityLease<'a> {
 }
 
 /// Renews the Lease until a shutdown begins, and then deletes it.
-pub(super) async fn run(server: &Arc<Server>) {
+pub(super) async fn run(server: Arc<Server>) {
+    let server = &server;
     if !ready(server).await {
         return;
     }

@@ -9,6 +9,7 @@
 //! expired_leases    deletes identity leases of servers that are gone
 //! ```
 //! Addresses and the Lease are published when the server is ready, and removed when a shutdown begins.
+//! A shutdown lets the write that has begun end first, because storage could apply a cancelled one after the removal.
 
 pub(super) mod balancing;
 mod endpoints;
@@ -20,6 +21,8 @@ pub(super) mod peers;
 mod server_key;
 
 use super::work_queue::WorkQueue;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use pintle_catalog::storage_keys::{MASTER_LEASES, PEER_LEASES};
 use pintle_handlers::{Server, StartHook};
 use pintle_meta::Status;
@@ -36,19 +39,20 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(5);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Starts the loops that publish something. They end by themselves, and the server waits for them.
-pub(super) fn start(server: &Arc<Server>) {
+/// The loops that publish something. At a shutdown they remove it, and requests are served until then.
+pub(super) fn start(server: &Arc<Server>) -> [BoxFuture<'static, ()>; 3] {
     server.lifecycle.start_hooks.add(StartHook::PeerEndpoint);
-
-    server.lifecycle.pre_shutdown_hooks.spawn(endpoints::run(Arc::clone(server)));
-    let shared = Arc::clone(server);
-    server.lifecycle.pre_shutdown_hooks.spawn(async move { peer_endpoint::run(&shared).await });
-    let shared = Arc::clone(server);
-    server.lifecycle.pre_shutdown_hooks.spawn(async move { identity_lease::run(&shared).await });
-
     for hook in [StartHook::IdentityLease, StartHook::IdentityLeaseGarbageCollector] {
         server.lifecycle.start_hooks.pass(hook);
     }
+
+    let shared = || Arc::clone(server);
+    [
+        endpoints::run(shared()).boxed(),
+        peer_endpoint::run(shared()).boxed(),
+        identity_lease::run(shared()).boxed(),
+    ]
+    .map(|publishing| server.lifecycle.pre_shutdown_hooks.track_future(publishing).boxed())
 }
 
 /// Whether the server is ready for the resources of its main storage cluster.
@@ -80,6 +84,12 @@ async fn stopping(server: &Server) {
         () = server.lifecycle.stopping.announced.cancelled() => {}
         () = server.lifecycle.stopping.begun.cancelled() => {}
     }
+}
+
+/// Whether a shutdown has begun.
+fn is_stopping(server: &Server) -> bool {
+    let signals = &server.lifecycle.stopping;
+    signals.announced.is_cancelled() || signals.begun.is_cancelled()
 }
 
 /// Runs a renewal or removal with its timeout.

@@ -12,6 +12,7 @@ use pintle_handlers::{Server, StartHook};
 use pintle_meta::{Map, Value};
 use pintle_resources::PeerKey;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use tokio::time::sleep_until;
 
 /// Label with the ID of the server.
@@ -27,7 +28,8 @@ const OVERRIDES_ANNOTATION: &str = "pintle.dev/custom-overrides";
 const CONNECTIONS_ANNOTATION: &str = "pintle.dev/connections";
 
 /// Renews the key until a shutdown begins, and then deletes it.
-pub(super) async fn run(server: &Server) {
+pub(super) async fn run(server: Arc<Server>) {
+    let server = &*server;
     tokio::select! {
         () = server.apis.peers.wait_loaded() => {}
         () = stopping(server) => return,
@@ -39,7 +41,6 @@ pub(super) async fn run(server: &Server) {
 
     loop {
         key.set_object(object(server, published_address));
-        // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
         let next = renewals.run(key.renew(server)).await;
         // Also after a failure: a server must start on storage that is full.
         server.lifecycle.start_hooks.pass(StartHook::PeerEndpoint);

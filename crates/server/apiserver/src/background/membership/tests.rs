@@ -50,10 +50,8 @@ impl TestServer {
 
         let mut loops = JoinSet::new();
         loops.spawn(endpoints::run(Arc::clone(&server)));
-        let shared = Arc::clone(&server);
-        loops.spawn(async move { peer_endpoint::run(&shared).await });
-        let shared = Arc::clone(&server);
-        loops.spawn(async move { identity_lease::run(&shared).await });
+        loops.spawn(peer_endpoint::run(Arc::clone(&server)));
+        loops.spawn(identity_lease::run(Arc::clone(&server)));
         TestServer { server, loops, halt }
     }
 

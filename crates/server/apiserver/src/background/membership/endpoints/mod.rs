@@ -11,8 +11,9 @@ mod publish;
 
 use super::key_changes::KeyChanges;
 use super::server_key::ServerKey;
-use super::{MASTER_LEASES, RETRY_DELAY, Renewals, ready, stopping, with_timeout};
+use super::{MASTER_LEASES, RETRY_DELAY, Renewals, TIMEOUT, is_stopping, ready, stopping, with_timeout};
 use crate::background::work_queue::WorkQueue;
+use futures_util::FutureExt;
 use objects::{Addresses, Ports};
 use pintle_catalog::validation::is_endpoint_ip;
 use pintle_config::EndpointReconciler;
@@ -57,13 +58,13 @@ async fn run_with_keys(server: &Arc<Server>) {
     let mut renewals = Renewals::new("endpoint", "the endpoint of this server");
     let mut controller = EndpointsController::new(server);
 
-    loop {
-        // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
+    while !is_stopping(server) {
         let next = renewals.run(key.renew(server)).await;
+        // An update that hangs holds up neither the next renewal nor the removal.
         tokio::select! {
-            () = stopping(server) => break,
-            () = sleep_until(next) => {}
             () = controller.run() => {}
+            () = sleep_until(next) => {}
+            () = stopping(server).then(|()| sleep(TIMEOUT)) => {}
         }
     }
 
@@ -99,22 +100,30 @@ impl EndpointsController<'_> {
         }
     }
 
-    /// Updates the endpoints now and after each change. Runs until it is dropped.
+    /// Updates the endpoints now and after each change, until a shutdown begins.
     async fn run(&mut self) {
-        loop {
+        let server = self.server;
+        while !is_stopping(server) {
             let outcome = self.queue.clone().run(self.update()).await;
-            match outcome {
-                Ok(()) => {
-                    self.outage.end();
-                    self.changes.next(keys::storage(self.server)).await;
+            tokio::select! {
+                () = self.wait_for_next_update(outcome) => {}
+                () = stopping(server) => {}
+            }
+        }
+    }
+
+    async fn wait_for_next_update(&mut self, last: Result<(), Status>) {
+        match last {
+            Ok(()) => {
+                self.outage.end();
+                self.changes.next(keys::storage(self.server)).await;
+            }
+            Err(status) => {
+                if self.outage.begin() {
+                    tracing::warn!(%status, "update of the endpoints of the Service `kubernetes` failed; retrying");
                 }
-                Err(status) => {
-                    if self.outage.begin() {
-                        tracing::warn!(%status, "update of the endpoints of the Service `kubernetes` failed; retrying");
-                    }
-                    self.queue.retry();
-                    sleep(RETRY_DELAY).await;
-                }
+                self.queue.retry();
+                sleep(RETRY_DELAY).await;
             }
         }
     }

@@ -2,9 +2,8 @@
 //!
 //! Upstream: reconcilers.EndpointsAdapter
 
-use super::super::stopping;
+use super::super::is_stopping;
 use super::objects::{self, Addresses, Ports, named};
-use futures_util::FutureExt;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Status, Value};
 use std::sync::Arc;
@@ -39,7 +38,7 @@ async fn try_publish(server: &Arc<Server>, required: Addresses<'_>, ports: Ports
 
     let endpoints = match (found, changed) {
         // A server that stops does not create them.
-        (None, _) if stopping(server).now_or_never().is_some() => return Ok(()),
+        (None, _) if is_stopping(server) => return Ok(()),
         (None, None) => return Ok(()),
         (Some(found), None) => found,
         (None, Some(created)) => loopback::create(server, &endpoint, created).await?,
