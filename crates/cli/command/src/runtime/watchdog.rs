@@ -14,16 +14,19 @@ use rustix::time::{
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 /// Time for which workers may be busy before a sleeping one is woken.
 const INTERVAL: Duration = Duration::from_millis(10);
 
-/// Watches the workers of a runtime until it is dropped.
+/// Watches the workers of a runtime until it is dropped, which waits for the end of its thread.
 #[derive(Debug)]
-pub(super) struct Watchdog(Arc<Timer>);
+pub(super) struct Watchdog {
+    timer: Arc<Timer>,
+    thread: Option<JoinHandle<()>>,
+}
 
 #[derive(Debug)]
 struct Timer {
@@ -58,13 +61,15 @@ pub(super) fn build(builder: &mut Builder) -> io::Result<(Runtime, Watchdog)> {
     let runtime = builder.build()?;
 
     let workers = runtime.metrics().num_workers();
+    let mut thread = None;
     if workers > 1 {
         timer.change(|state| state.workers = workers);
         let watched = Arc::clone(&timer);
         let handle = runtime.handle().clone();
-        thread::Builder::new().name("watchdog".to_owned()).spawn(move || watched.watch(&handle))?;
+        thread =
+            Some(thread::Builder::new().name("watchdog".to_owned()).spawn(move || watched.watch(&handle))?);
     }
-    Ok((runtime, Watchdog(timer)))
+    Ok((runtime, Watchdog { timer, thread }))
 }
 
 impl Timer {
@@ -77,11 +82,14 @@ impl Timer {
             return;
         }
 
-        // A time of zero stops the timer.
-        let time = if was_running { Duration::ZERO } else { INTERVAL };
-        let time = time.try_into().expect("the interval is short");
-        let times = Itimerspec { it_value: time, it_interval: time };
-        timerfd_settime(&self.fd, TimerfdTimerFlags::empty(), &times)
+        self.set(if was_running { Duration::ZERO } else { INTERVAL });
+    }
+
+    /// Lets the timer expire after `first`, and then at each interval. Zero stops it.
+    fn set(&self, first: Duration) {
+        let [it_value, it_interval] =
+            [first, INTERVAL].map(|time| time.try_into().expect("the time is short"));
+        timerfd_settime(&self.fd, TimerfdTimerFlags::empty(), &Itimerspec { it_value, it_interval })
             .expect("the timer and its times are valid");
     }
 
@@ -104,7 +112,14 @@ impl Timer {
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        self.0.change(|state| state.is_stopped = true);
+        self.timer.change(|state| state.is_stopped = true);
+        // Otherwise each command would end up to an interval later.
+        self.timer.set(Duration::from_nanos(1));
+
+        if let Some(thread) = self.thread.take() {
+            // A panic of the thread is printed already.
+            drop(thread.join());
+        }
     }
 }
 

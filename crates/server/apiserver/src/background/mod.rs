@@ -102,7 +102,5 @@ fn on_request_threads(server: &Server, work: BoxFuture<'static, ()>) -> BoxFutur
     }
 
     let flow = Arc::new(Flow::new("controllers", "", "", true, 0));
-    threads
-        .spawn(&flow, &Arc::default(), server.lifecycle.loops_on_request_threads.track_future(work))
-        .boxed()
+    threads.spawn(&flow, &Arc::default(), work).boxed()
 }

@@ -312,14 +312,17 @@ async fn start_and_serve(
 
 /// Ends what has outlived the connections.
 async fn finish(server: &Server, tasks: &TaskTracker, halt: &CancellationToken) {
-    server.allocations.releases.close();
-    server.allocations.releases.wait().await;
+    // First, because the release of a ClusterIP reads from the watch cache.
+    let releases = &server.allocations.releases;
+    releases.close();
+    releases.wait().await;
 
     halt.cancel();
-    for tracker in [tasks, &server.lifecycle.loops_on_request_threads] {
-        tracker.close();
-        tracker.wait().await;
-    }
+    tasks.close();
+    tasks.wait().await;
+    server.flows.threads.stop().await;
+    // A write goes on as such a task if its loop or request is cancelled.
+    releases.wait().await;
 
     // Last, because all requests have ended now.
     background::history::finish(server).await;

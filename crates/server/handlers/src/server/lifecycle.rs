@@ -21,8 +21,6 @@ pub struct Lifecycle {
     /// Tasks that undo what a running server has published, such as its endpoint. They start when the
     /// shutdown is announced. Requests are served until they have ended.
     pub pre_shutdown_hooks: TaskTracker,
-    /// Loops that run on the request threads. A cancelled one still needs the runtime until its poll has ended.
-    pub loops_on_request_threads: TaskTracker,
     /// Ends the open watches at shutdown, spread over the grace period.
     pub watches: WatchTermination,
 }
@@ -45,7 +43,6 @@ impl Lifecycle {
             watches: WatchTermination::new(watch_grace_period, stopping.begun.clone()),
             stopping,
             pre_shutdown_hooks: TaskTracker::new(),
-            loops_on_request_threads: TaskTracker::new(),
         }
     }
 }

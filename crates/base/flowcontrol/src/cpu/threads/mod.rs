@@ -30,6 +30,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio_util::task::TaskTracker;
 
 /// Expected time of a batch. A longer one saves locks of the queue, but lets the requests of other flows wait longer.
 const BATCH_TIME: Duration = Duration::from_millis(4);
@@ -51,6 +52,8 @@ struct Shared {
     summary: QueueSummary,
     /// A copy of the number of long polls, which needs no lock.
     long_polls: AtomicUsize,
+    /// The work, the threads and the monitor.
+    running: TaskTracker,
     state: Mutex<State>,
 }
 
@@ -65,6 +68,8 @@ struct State {
     /// Whether a thread has been woken, and has not looked at the queue yet.
     is_waking: bool,
     has_monitor: bool,
+    /// Whether a thread without work ends at once.
+    is_stopping: bool,
 }
 
 impl State {
@@ -92,6 +97,7 @@ impl RequestThreads {
             idle: Vec::new(),
             is_waking: false,
             has_monitor: false,
+            is_stopping: false,
         });
         let long_polls = AtomicUsize::new(0);
         RequestThreads(Arc::new(Shared {
@@ -102,6 +108,7 @@ impl RequestThreads {
             places: EvaluationPlaces::new(PLACES_PER_WORKER * active_max),
             summary,
             long_polls,
+            running: TaskTracker::new(),
             state,
         }))
     }
@@ -128,7 +135,19 @@ impl RequestThreads {
     where
         F: Future<Output: Send> + Send + 'static,
     {
-        Request::new(self, flow, usage).spawn(work)
+        Request::new(self, flow, usage).spawn(self.0.running.track_future(work))
+    }
+
+    /// Waits until all work has ended or was cancelled, and ends the threads. Cancelled work needs the runtime until its
+    /// poll has ended.
+    pub async fn stop(&self) {
+        {
+            let mut state = self.0.state.lock();
+            state.is_stopping = true;
+            state.idle.iter().for_each(|runner| runner.wake());
+        }
+        self.0.running.close();
+        self.0.running.wait().await;
     }
 
     /// Whether requests have waited for a thread for 10 ms without a break, or long polls use all processors. Takes no lock.

@@ -14,8 +14,7 @@ impl RequestThreads {
     pub(super) fn start_monitor(&self, state: &mut State) {
         if !state.has_monitor {
             state.has_monitor = true;
-            // The task needs no owner: it ends when no request waits.
-            drop(self.0.runtime.spawn(self.clone().monitor()));
+            self.0.running.spawn_on(self.clone().monitor(), &self.0.runtime);
         }
     }
 

@@ -36,9 +36,15 @@ impl Runner {
         let runner = Arc::new(Runner::default());
         let builder = thread::Builder::new().name("request".to_owned()).stack_size(threads.0.stack_size);
 
+        let running = threads.0.running.token();
         let threads = threads.clone();
         let started = Arc::clone(&runner);
-        builder.spawn(move || started.run(&threads))?;
+        builder.spawn(move || {
+            started.run(&threads);
+            // In this order, so that a stopped server keeps nothing of its runtime.
+            drop(threads);
+            drop(running);
+        })?;
         Ok(runner)
     }
 
@@ -131,8 +137,12 @@ impl Runner {
         None
     }
 
-    /// Waits until the thread is active again. Returns false if it has not been needed for a while.
+    /// Waits until the thread is active again. Returns false if it has not been needed for a while, or the threads stop.
     fn sleep(self: &Arc<Runner>, state: &mut MutexGuard<'_, State>) -> bool {
+        if state.is_stopping {
+            return false;
+        }
+
         state.idle.push(Arc::clone(self));
         self.woken.wait_for(state, IDLE_MAX);
 

@@ -248,3 +248,21 @@ async fn work_in_slices_lets_its_own_flow_go_on_and_pays() {
     list.await;
     assert!(usage.cpu_time() >= SLICE, "{usage:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stop_waits_for_the_poll_of_cancelled_work_and_ends_the_threads() {
+    let threads = threads();
+    let flow = Arc::new(Flow::new("stopped", "", "", true, 0));
+    let mut poll = long_poll(&threads, &flow, 1);
+    begin(&mut poll).await;
+    // Another thread runs this, and is idle afterwards.
+    request(&threads, &flow, async {}).await;
+
+    drop(poll.result);
+    let mut stopping = pin!(threads.stop());
+    assert!(timeout(10 * LONG_POLL, &mut stopping).await.is_err());
+
+    drop(poll.end);
+    timeout(HANG_TIMEOUT, stopping).await.unwrap();
+    assert_eq!(Arc::strong_count(&threads.0), 1, "a thread, a task or a request is left");
+}
