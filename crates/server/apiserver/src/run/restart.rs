@@ -62,11 +62,11 @@ impl Replacements {
 async fn reload_when_replaced(cache: &WatchCache, cluster: ClusterIndex, storage: &Switchable) {
     loop {
         let successor = storage.current().replaced().await;
-        tracing::warn!(%cluster, "reloading the resources of the restored or replaced storage cluster");
 
         // In this order, so that no revision of the new storage makes the old copy look current.
         cache.reload(cluster);
         storage.switch_to(successor);
+        tracing::warn!(%cluster, "reloading the resources of the restored or replaced storage cluster");
     }
 }
 
