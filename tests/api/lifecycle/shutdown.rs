@@ -6,23 +6,35 @@ use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Protocol, TOKEN};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// Starts a write whose body is incomplete, and returns its connection with the rest of the body.
+/// The tests check that a stopping server is healthy, so a busy machine must not make its storage look slow.
+const PATIENT_CHECKS: [&str; 2] = ["--etcd-healthcheck-timeout=1h", "--etcd-readycheck-timeout=1h"];
+
+async fn start(flags: &[&str]) -> Apiserver {
+    Apiserver::in_memory(&[&PATIENT_CHECKS, flags].concat()).await
+}
+
+/// Starts a write, and waits until its handler asks for the body. Returns the connection with the body.
 async fn begin_write(server: &Apiserver, name: &str) -> (pintle_tests::Tls, String) {
+    const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
+
     let mut connection = server.tls("http/1.1").await;
-    let mut body = config_map(name);
-    let rest = body.split_off(10);
+    let body = config_map(name);
     let head = format!(
         "POST {CONFIG_MAPS} HTTP/1.1\r\nhost: a\r\nauthorization: {TOKEN}\r\ncontent-type: application/json\r\n\
-         content-length: {}\r\n\r\n{body}",
-        body.len() + rest.len()
+         content-length: {}\r\nexpect: 100-continue\r\n\r\n",
+        body.len()
     );
     connection.write_all(head.as_bytes()).await.unwrap();
     connection.flush().await.unwrap();
-    (connection, rest)
+
+    let mut response = [0; CONTINUE.len()];
+    connection.read_exact(&mut response).await.unwrap();
+    assert_eq!(response, CONTINUE, "{}", String::from_utf8_lossy(&response));
+    (connection, body)
 }
 
-async fn finish_write((mut connection, rest): (pintle_tests::Tls, String)) -> String {
-    connection.write_all(rest.as_bytes()).await.unwrap();
+async fn finish_write((mut connection, body): (pintle_tests::Tls, String)) -> String {
+    connection.write_all(body.as_bytes()).await.unwrap();
     connection.flush().await.unwrap();
     let mut response = Vec::new();
     connection.read_to_end(&mut response).await.unwrap();
@@ -31,14 +43,15 @@ async fn finish_write((mut connection, rest): (pintle_tests::Tls, String)) -> St
 
 #[tokio::test]
 async fn requests_are_served_during_the_shutdown_delay() {
-    let server = Apiserver::in_memory(&["--shutdown-delay-duration=1h"]).await;
+    let server = start(&["--shutdown-delay-duration=1h"]).await;
     let mut old = server.connect(Protocol::H1).await;
 
     server.terminate();
-    let unready = server.until("/readyz", 500).await;
-    assert!(unready.text().ends_with("[-]shutdown failed: reason withheld\nreadyz check failed\n"));
-    let reason = server.get("/readyz/shutdown").await;
+    let reason = server.until("/readyz/shutdown", 500).await;
     assert_eq!(reason.text(), "internal server error: process is shutting down\n");
+    let unready = server.get("/readyz").await;
+    assert_eq!(unready.status, 500);
+    assert!(unready.text().ends_with("[-]shutdown failed: reason withheld\nreadyz check failed\n"));
     assert_eq!(server.get("/livez").await.status, 200);
     assert_eq!(server.post(CONFIG_MAPS, config_map("during")).await.status, 201);
 
@@ -53,11 +66,9 @@ async fn requests_are_served_during_the_shutdown_delay() {
 
 #[tokio::test]
 async fn new_requests_get_retry_after_while_open_ones_finish() {
-    let server = Apiserver::in_memory(&["--shutdown-send-retry-after"]).await;
+    let server = start(&["--shutdown-send-retry-after"]).await;
     let open = begin_write(&server, "open").await;
-    let mut old = server.connect(Protocol::H1).await;
-    // The write has begun when a later request has a response.
-    assert_eq!(old.get("/version", &[]).await.status, 200);
+    assert_eq!(server.connect(Protocol::H1).await.get("/version", &[]).await.status, 200);
 
     server.terminate();
     let rejected = server.until(CONFIG_MAPS, 429).await;
@@ -75,7 +86,7 @@ async fn new_requests_get_retry_after_while_open_ones_finish() {
 
 #[tokio::test]
 async fn open_requests_finish_after_the_port_is_closed() {
-    let server = Apiserver::in_memory(&[]).await;
+    let server = start(&[]).await;
     let open = begin_write(&server, "open").await;
     assert_eq!(server.get("/version").await.status, 200);
 

@@ -42,7 +42,7 @@ fn dev(project: &Directory, flags: &[&str]) -> Command {
 
 /// Server that is ready; killed on drop.
 struct Running {
-    _child: Child,
+    child: Child,
     /// The server needs a reader for the rest of its greeting.
     _output: Lines<BufReader<ChildStdout>>,
 }
@@ -54,7 +54,14 @@ async fn start(project: &Directory, mut command: Command) -> Running {
     let mut output = BufReader::new(child.stdout.take().unwrap()).lines();
     let first_line = timeout(START_TIMEOUT, output.next_line()).await.unwrap().unwrap();
     assert!(first_line.is_some(), "the server has ended: {}", log(project));
-    Running { _child: child, _output: output }
+    Running { child, _output: output }
+}
+
+/// Sends SIGTERM and waits for a successful exit. Only then are the log and the audit log complete.
+async fn stop(project: &Directory, child: &mut Child) {
+    pintle_testkit::process::signal(child.id().unwrap(), "TERM");
+    let status = timeout(START_TIMEOUT, child.wait()).await.unwrap().unwrap();
+    assert!(status.success(), "{}", log(project));
 }
 
 fn log(project: &Directory) -> String {
@@ -101,9 +108,10 @@ async fn without_kubectl_the_listed_resources_are_loaded_with_a_warning() {
     }
     let project = project();
 
-    let _server = start(&project, dev(&project, &["--load", "overlay"])).await;
+    let mut server = start(&project, dev(&project, &["--load", "overlay"])).await;
 
     assert_eq!(loaded(&project).await, "soup");
+    stop(&project, &mut server.child).await;
     let log = log(&project);
     assert!(log.contains("overlay/Kustomization: neither kubectl nor kustomize is installed"), "{log}");
     assert!(log.contains("overlay/Kustomization: ignoring namePrefix"), "{log}");
@@ -152,7 +160,7 @@ async fn objects_arrive_unchanged_from_the_agent_pintle_and_warnings_are_shown()
     project.write("text.yaml", &(config_map("text") + r#"data: {text: "a\u0085b\u007f"}"#));
     project.write("old.yaml", "{apiVersion: v1, kind: Endpoints, metadata: {name: old}}");
 
-    let _server = start(&project, dev(&project, &["--audit", "--load", "text.yaml,old.yaml"])).await;
+    let mut server = start(&project, dev(&project, &["--audit", "--load", "text.yaml,old.yaml"])).await;
 
     let kubectl = Kubectl::with_config(&project.path().join(".pintle/kubeconfig"));
     kubectl.run("get configmap text --output=jsonpath={.data.text}").await.is("a\u{85}b\u{7f}");
@@ -160,6 +168,7 @@ async fn objects_arrive_unchanged_from_the_agent_pintle_and_warnings_are_shown()
         "get clusterrolebinding pintle-dev:viewer --output=jsonpath={.metadata.managedFields[*].manager}";
     kubectl.run(managers).await.is("pintle-dev");
 
+    stop(&project, &mut server.child).await;
     let log = log(&project);
     assert!(log.contains(r#"warning: old.yaml:1: Endpoints "old": v1 Endpoints is deprecated"#), "{log}");
 
@@ -205,8 +214,5 @@ async fn server_keeps_running_if_nobody_reads_its_greeting() {
         project.path().join("ready").exists()
     })
     .await;
-    pintle_testkit::process::signal(child.id().unwrap(), "TERM");
-
-    let status = timeout(START_TIMEOUT, child.wait()).await.unwrap().unwrap();
-    assert!(status.success(), "{}", log(&project));
+    stop(&project, &mut child).await;
 }

@@ -2,8 +2,21 @@
 
 use super::{run, shop};
 use pintle_meta::base64;
+use pintle_testkit::eventually;
 use pintle_testkit::pki::Subject;
+use pintle_tests::Kubectl;
 use serde_json::json;
+
+/// A controller fills `view`, `edit` and `admin` after the start, each with the rules of the one before and its own.
+async fn wait_for_aggregated_roles(kubectl: &Kubectl<'_>) {
+    eventually!({
+        let admin = run!(kubectl, "get clusterrole admin -o json");
+        ["\"pods/log\"", "\"pods/exec\"", "\"rolebindings\""]
+            .iter()
+            .all(|rule| admin.assert_success().contains(rule))
+    })
+    .await;
+}
 
 #[tokio::test]
 async fn auth_commands_show_user_and_rights() {
@@ -15,6 +28,7 @@ async fn auth_commands_show_user_and_rights() {
     let rejected = run!(kubectl, "auth can-i create pods -n shop --as=jane");
     assert_eq!((rejected.ended.code, rejected.ended.stdout.as_str()), (Some(1), "no\n"));
 
+    wait_for_aggregated_roles(&kubectl).await;
     run!(kubectl, "create rolebinding jane -n shop --clusterrole=edit --user=jane").assert_success();
     run!(kubectl, "auth can-i create pods -n shop --as=jane").is("yes\n");
     let rules = run!(kubectl, "auth can-i --list -n shop --as=jane");
@@ -37,6 +51,7 @@ async fn impersonated_users_have_their_own_rights_only() {
         .assert_failure("cannot delete");
 
     // Nobody can grant more than they have.
+    wait_for_aggregated_roles(&kubectl).await;
     run!(kubectl, "create rolebinding admins -n shop --clusterrole=admin --group=rbac").assert_success();
     let grant = "all --clusterrole=cluster-admin --user=x --as=x --as-group=rbac";
     run!(kubectl, "create clusterrolebinding {grant}")
@@ -49,6 +64,8 @@ async fn impersonated_users_have_their_own_rights_only() {
 #[tokio::test]
 async fn tokens_are_created_for_service_accounts() {
     shop!(kubectl, server);
+    // A controller creates it after the namespace.
+    eventually!(run!(kubectl, "get serviceaccount default -n shop").is_success()).await;
     let token =
         run!(kubectl, "create token default -n shop --duration=20m").assert_success().trim().to_owned();
     assert_eq!(token.split('.').count(), 3, "a JSON Web Token has three parts");

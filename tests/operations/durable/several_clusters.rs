@@ -8,7 +8,7 @@ use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, ctl};
-use pintle_tests::{Apiserver, Cluster, Directory};
+use pintle_tests::{Apiserver, Cluster, Directory, JsonLines, TOKEN, request};
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
@@ -164,14 +164,19 @@ async fn custom_resource_works_in_another_cluster_and_without_a_cache() {
     let mut cluster =
         Cluster::in_memory(&["--controllers=true", "--watch-cache-sizes=tabs.example.com#0", &flag]).await;
 
+    // The server is ready without the second cluster.
+    cluster.server.until("/readyz/etcd-override-readiness-0", 200).await;
     cluster.ok("POST", CRDS, CRD).await;
+    cluster.server.until(TABS, 200).await;
     let empty = cluster.ok("GET", TABS, "").await;
     cluster.ok("POST", TABS, TAB).await;
     assert_eq!(count(&second, "/registry/example.com/tabs/default/a").await, 1);
 
     // The revisions of the second cluster are lower than that of the CRD.
-    let watch = format!("{TABS}?watch=true&timeoutSeconds=1&resourceVersion={}", empty.resource_version());
-    assert!(cluster.send("GET", &watch, "").await.text().contains(r#""type":"ADDED""#));
+    let watch = format!("{TABS}?watch=true&timeoutSeconds=300&resourceVersion={}", empty.resource_version());
+    let watch = cluster.client.open(request("GET", &watch, &[("authorization", TOKEN)], "")).await.unwrap();
+    let first = JsonLines::new(watch).next().await.unwrap().expect("the watch has an event");
+    assert_eq!(first.text_at(&["type"]), "ADDED");
 
     // A cache would ignore the limit of such a list.
     cluster.ok("POST", TABS, &TAB.replace(r#""a""#, r#""b""#)).await;
