@@ -19,6 +19,9 @@ const COMMAND_MAX: Duration = Duration::from_secs(120);
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(45);
 /// Time limit for a cluster to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_secs(120);
+/// Members that are paused for a moment keep their leader. A longer timeout would slow the tests down: the first election
+/// of a cluster begins after half of it at the earliest.
+const PATIENT_ELECTION_TIMEOUT: &str = "--election-timeout=3000";
 
 /// URLs of the members of a cluster.
 #[derive(Clone, Debug)]
@@ -28,6 +31,8 @@ pub struct Plan {
     /// Client URLs, in the same order.
     pub clients: Vec<String>,
     token: String,
+    /// The flag for members whose test sets none; `None` for the default of the program.
+    election_timeout: Option<&'static str>,
 }
 
 impl Plan {
@@ -37,7 +42,14 @@ impl Plan {
             || free_ports(count).unwrap().iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
         let peers = urls();
         let clients = urls();
-        Plan { peers, clients, token: token.to_owned() }
+        // A single member can't lose its leader, and the timeout would raise the shortest TTL of its leases.
+        let election_timeout = (count > 1).then_some(PATIENT_ELECTION_TIMEOUT);
+        Plan { peers, clients, token: token.to_owned(), election_timeout }
+    }
+
+    /// For a test of elections, or of another interval that follows from `--election-timeout`.
+    pub fn with_default_election_timeout(self) -> Plan {
+        Plan { election_timeout: None, ..self }
     }
 
     /// Name of the member at this index.
@@ -89,6 +101,8 @@ impl Plan {
             &storage.members[index],
             directory,
         );
+        let has_own_timeout = flags.iter().any(|flag| flag.starts_with("--election-timeout"));
+        let server = server.with(self.election_timeout.filter(|_| !has_own_timeout));
         Process::spawn(server.with(flags).command().unwrap(), directory.with_extension("log"))
     }
 

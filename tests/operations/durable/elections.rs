@@ -24,7 +24,7 @@ const UNKNOWN_MAX: usize = 20;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_wait_for_elections() {
     let directory = Directory::new();
-    let plan = Plan::new(MEMBERS, "elections");
+    let plan = Plan::new(MEMBERS, "elections").with_default_election_timeout();
     let data_dir = |index: usize| -> PathBuf { directory.path().join(Plan::name(index)) };
     let mut members: Vec<Option<Process>> =
         (0..MEMBERS).map(|index| Some(plan.start(index, &data_dir(index)))).collect();

@@ -27,7 +27,7 @@ const EVERYTHING: &[&str] = &[];
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn emptied_member_waits_to_be_stopped_and_rejoins_when_it_is_told_to() {
     let directory = Directory::new();
-    let plan = Plan::new(3, "emptied");
+    let plan = Plan::new(3, "emptied").with_default_election_timeout();
     let data = directory.path().join(Plan::name(0));
     let mut members = start_members(&plan, &directory).await;
     let mut member = members.remove(0);
