@@ -1,5 +1,4 @@
-//! Runs a real etcd, `$PINTLE_TEST_ETCD` or the one in `$PATH`: one member, on a unix socket or with TLS,
-//! that can be killed and restarted on its data.
+//! Runs a real etcd, `$PINTLE_TEST_ETCD` or the one in `$PATH`: one member, on a unix socket or with TLS.
 
 use crate::directory::Directory;
 use pintle_launcher::{etcd, free_address};
@@ -11,7 +10,7 @@ use std::process::Command;
 /// Running member; killed on drop.
 #[derive(Debug)]
 pub struct Etcd {
-    member: Process,
+    _member: Process,
     directory: Directory,
     listener: Listener,
 }
@@ -50,7 +49,7 @@ impl Etcd {
     }
 
     fn start_in(directory: Directory, listener: Listener) -> Etcd {
-        Etcd { member: spawn_member(&directory, &listener), directory, listener }
+        Etcd { _member: spawn_member(&directory, &listener), directory, listener }
     }
 
     /// Starts a member on the data directory that etcd's `snapshot restore` creates from a file.
@@ -78,16 +77,6 @@ impl Etcd {
         is_installed
     }
 
-    /// Kills the member with SIGKILL.
-    pub fn kill(&mut self) {
-        self.member.kill();
-    }
-
-    /// Restarts the member on its data after `kill`.
-    pub fn restart(&mut self) {
-        self.member = spawn_member(&self.directory, &self.listener);
-    }
-
     /// Client URL.
     pub fn url(&self) -> String {
         match &self.listener {
@@ -98,9 +87,6 @@ impl Etcd {
 }
 
 fn spawn_member(directory: &Directory, listener: &Listener) -> Process {
-    // A killed member leaves its socket, and etcd 3.4 does not replace it.
-    let _ = std::fs::remove_file(etcd::socket_path(directory.path()));
-
     let command = match listener {
         Listener::Socket => etcd::single_member_command(directory.path(), etcd::SOCKET_URL),
         Listener::Tls { url, pki } => {

@@ -1,12 +1,9 @@
 //! Requests with invalid names, paths, parameters, methods or headers.
 
 use super::Victim;
-use super::frames::{self, ACK, DATA, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS};
 use crate::fixtures::CONFIG_MAPS;
 use pintle_tests::{Identity, Protocol, request};
 use serde_json::json;
-use std::time::Duration;
-use tokio::io::AsyncWriteExt;
 
 #[tokio::test]
 async fn create_with_invalid_name_returns_422() {
@@ -43,45 +40,6 @@ async fn unusual_paths_and_parameters_get_a_response() {
         ] {
             let reply = connection.get(path, &[]).await;
             assert_eq!(reply.status, status, "{protocol:?} {path}: {}", reply.text());
-        }
-    }
-    victim.assert_healthy().await;
-}
-
-/// A client that receives a response during its upload may report a broken stream instead of the error.
-#[tokio::test]
-async fn small_body_is_read_before_an_error_response() {
-    let victim = Victim::new().await;
-    for (who, method, path, content_type) in [
-        (Identity::Anonymous, "POST", "/api/v1/namespaces", "application/json"),
-        (Identity::Admin, "POST", "/no/such/path", "application/json"),
-        (Identity::Admin, "POST", "/api/v1/namespaces/default", "application/json"),
-        (Identity::Admin, "POST", "/api/v1/namespaces", "image/png"),
-    ] {
-        let mut stream = victim.server.tls(who, &["h2"]).await;
-        let head = [
-            (":method", method),
-            (":scheme", "https"),
-            (":authority", "a"),
-            (":path", path),
-            ("authorization", if who == Identity::Anonymous { "Bearer forged" } else { "" }),
-            ("content-type", content_type),
-        ];
-        let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &frames::head(0, 1, &head)].concat();
-        stream.write_all(&request).await.unwrap();
-
-        // Gives a server that does not wait for the body the time to respond.
-        tokio::time::sleep(Duration::from_millis(200)).await;
-        let body = frames::frame(DATA, END_STREAM, 1, &[b' '; 10_000]);
-        stream.write_all(&[body, frames::frame(PING, 0, 0, &[0; 8])].concat()).await.unwrap();
-
-        let mut has_response = false;
-        let mut has_pong = false;
-        while !(has_response && has_pong) {
-            let frame = frames::next(&mut stream).await.expect("a response");
-            assert_ne!(frame.kind, RST_STREAM, "{method} {path} {content_type}");
-            has_response |= frame.kind <= HEADERS && frame.flags & END_STREAM != 0;
-            has_pong |= frame.kind == PING && frame.flags & ACK != 0;
         }
     }
     victim.assert_healthy().await;

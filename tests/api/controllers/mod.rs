@@ -1,6 +1,5 @@
-//! The controllers of `--controllers`, and the election of the server that runs them.
+//! The controllers of `--controllers`.
 
-mod election;
 mod extensions;
 mod garbage;
 mod identity;

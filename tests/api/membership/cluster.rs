@@ -1,5 +1,4 @@
-//! Several API servers on one storage. Each advertises an address of its own, as on different machines; the
-//! test knows which process has it.
+//! Several API servers on one storage. Each advertises an address of its own, as on different machines.
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;
@@ -15,7 +14,7 @@ pub(crate) const ENDPOINTS: &str = "/registry/services/endpoints/default/kuberne
 pub(crate) struct Cluster {
     plan: Plan,
     _members: Vec<Process>,
-    pub(crate) directory: Directory,
+    _directory: Directory,
 }
 
 impl Cluster {
@@ -26,7 +25,7 @@ impl Cluster {
         let members =
             (0..count).map(|index| plan.start(index, &directory.path().join(Plan::name(index)))).collect();
         plan.healthy().await;
-        Cluster { plan, _members: members, directory }
+        Cluster { plan, _members: members, _directory: directory }
     }
 
     /// Starts an API server that advertises `192.0.2.HOST`.

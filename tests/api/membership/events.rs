@@ -1,23 +1,13 @@
 //! Events of both API groups expire, however many there are.
 
-use super::cluster::items;
-use super::until;
-use pintle_skip::is_long_run;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{KeyRange, RangeRequest, Storage};
 use pintle_tests::{Apiserver, Directory, Protocol};
 use serde_json::json;
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use tokio::task::JoinSet;
 
 const CORE: &str = "/api/v1/namespaces/default/events";
 const EVENTS: &str = "/apis/events.k8s.io/v1/namespaces/default/events";
 const KEYS: &str = "/registry/events/";
-
-/// Connections that create Events.
-const CLIENTS: usize = 16;
 
 fn core(name: &str) -> String {
     let metadata = json!({"name": name, "namespace": "default"});
@@ -72,47 +62,63 @@ async fn events_of_both_groups_get_storage_leases() {
     server.stop().await;
 }
 
-#[tokio::test]
-async fn many_events_expire_under_load() {
-    // More than one lease may hold.
-    let many = if is_long_run() { 20_000 } else { 1_500 };
-    let ttl = if is_long_run() { "--event-ttl=20s" } else { "--event-ttl=5s" };
-    let directory = Directory::new();
-    let storage = format!("--embedded-storage={}", directory.path().display());
-    let server = Arc::new(Apiserver::ready(&[&storage, ttl]).await);
+mod long {
+    use super::*;
+    use crate::membership::cluster::items;
+    use crate::membership::until;
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use tokio::task::JoinSet;
 
-    let next = Arc::new(AtomicUsize::new(0));
-    let mut clients = JoinSet::new();
-    for _ in 0..CLIENTS {
-        let server = Arc::clone(&server);
-        let next = Arc::clone(&next);
-        clients.spawn(async move {
-            let mut connection = server.connect(Protocol::H2).await;
-            loop {
-                let index = next.fetch_add(1, Ordering::Relaxed);
-                if index >= many {
-                    return;
+    /// Number of Events, which need many leases.
+    const MANY: usize = 20_000;
+    /// Connections that create them.
+    const CLIENTS: usize = 16;
+
+    #[tokio::test]
+    async fn many_events_expire_under_load() {
+        let directory = Directory::new();
+        let storage = format!("--embedded-storage={}", directory.path().display());
+        let server = Arc::new(Apiserver::ready(&[&storage, "--event-ttl=20s"]).await);
+
+        let next = Arc::new(AtomicUsize::new(0));
+        let mut clients = JoinSet::new();
+        for _ in 0..CLIENTS {
+            let server = Arc::clone(&server);
+            let next = Arc::clone(&next);
+            clients.spawn(async move {
+                let mut connection = server.connect(Protocol::H2).await;
+                loop {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    if index >= MANY {
+                        return;
+                    }
+                    let created = connection.send_as_admin("POST", CORE, &core(&format!("e{index}"))).await;
+                    assert_eq!(created.status, 201, "{}", created.text());
                 }
-                let created = connection.send_as_admin("POST", CORE, &core(&format!("e{index}"))).await;
-                assert_eq!(created.status, 201, "{}", created.text());
-            }
-        });
-    }
-
-    let storage = embedded_storage(&directory);
-    while let Some(ended) = clients.join_next().await {
-        ended.unwrap();
-        let found = storage.range(RangeRequest::new(KeyRange::prefix(KEYS)).keys_only()).await.unwrap();
-        let mut objects: BTreeMap<_, u32> = BTreeMap::new();
-        for kv in &found.kvs {
-            *objects.entry(kv.lease).or_default() += 1;
+            });
         }
-        assert!(objects.values().all(|count| *count <= 1000) && !objects.contains_key(&None), "{objects:?}");
-    }
 
-    let count =
-        async || storage.range(RangeRequest::new(KeyRange::prefix(KEYS)).count_only()).await.unwrap().count;
-    until(0, count).await;
-    // The watch cache has seen all deletions.
-    until(0, || async { items(&server.get(CORE).await.body).len() }).await;
+        let storage = embedded_storage(&directory);
+        while let Some(ended) = clients.join_next().await {
+            ended.unwrap();
+            let found = storage.range(RangeRequest::new(KeyRange::prefix(KEYS)).keys_only()).await.unwrap();
+            let mut objects: BTreeMap<_, u32> = BTreeMap::new();
+            for kv in &found.kvs {
+                *objects.entry(kv.lease).or_default() += 1;
+            }
+            assert!(
+                objects.values().all(|count| *count <= 1000) && !objects.contains_key(&None),
+                "{objects:?}"
+            );
+        }
+
+        let count = async || {
+            storage.range(RangeRequest::new(KeyRange::prefix(KEYS)).count_only()).await.unwrap().count
+        };
+        until(0, count).await;
+        // The watch cache has seen all deletions.
+        until(0, || async { items(&server.get(CORE).await.body).len() }).await;
+    }
 }

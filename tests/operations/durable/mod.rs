@@ -1,5 +1,4 @@
-//! Durability: objects in a directory, API servers on shared storage, elections, storage outages and
-//! restores.
+//! Durability: objects in a directory, API servers on shared storage, elections and restores.
 
 mod directory;
 mod elections;
@@ -7,7 +6,6 @@ mod etcd_tls;
 mod killed;
 #[cfg(target_os = "linux")]
 mod lone_requests;
-mod outage;
 mod replaced;
 mod several_clusters;
 mod shared_storage;

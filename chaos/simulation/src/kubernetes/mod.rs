@@ -10,7 +10,7 @@
 //! ```
 //! `control_plane` steps all of them, `faults` disturbs them, and `run` has the phases and checks of a seed.
 //! `installation` saves the time of the first start. `process` and `machine` make a run repeatable.
-//! `soak` runs these parts for days, without faults.
+//! `soak` runs these parts for days, without faults. `tests` scripts outages of storage.
 //!
 //! Not simulated: TLS, HTTP/1.1, audit, service account tokens, kubelets, extension API servers, webhooks
 //! that respond, and parallel threads. Races between threads need `cargo chaos control-plane`.
@@ -29,6 +29,8 @@ mod process;
 mod run;
 mod settings;
 mod soak;
+#[cfg(test)]
+mod tests;
 mod valve;
 mod webhook;
 

@@ -145,14 +145,7 @@ pub(super) fn run(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::R
 impl ControlPlane {
     /// Writes the initial objects, starts the servers, and waits until they are ready.
     fn install(&mut self) -> io::Result<()> {
-        let objects = installation::initial_objects(&self.servers[0].config)?;
-        let operator = self.operator();
-        let copying =
-            async move { installation::copy(objects, operator.client_of_founder(STORAGE_PREFIX)).await };
-        if self.complete(PHASE_TIMEOUT, copying).is_none() {
-            self.report_timeout("storage to start");
-        }
-
+        self.write_initial_objects()?;
         self.start_servers();
         self.wait_for("the API servers to start", |plane| {
             plane.servers.iter().all(ApiServer::has_been_ready)
@@ -160,7 +153,18 @@ impl ControlPlane {
         Ok(())
     }
 
-    fn start_servers(&mut self) {
+    pub(super) fn write_initial_objects(&mut self) -> io::Result<()> {
+        let objects = installation::initial_objects(&self.servers[0].config)?;
+        let operator = self.operator();
+        let copying =
+            async move { installation::copy(objects, operator.client_of_founder(STORAGE_PREFIX)).await };
+        if self.complete(PHASE_TIMEOUT, copying).is_none() {
+            self.report_timeout("storage to start");
+        }
+        Ok(())
+    }
+
+    pub(super) fn start_servers(&mut self) {
         for server in &mut self.servers {
             server.restart_at = 0;
         }

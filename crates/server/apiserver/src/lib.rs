@@ -10,6 +10,8 @@
 mod background;
 mod inspect;
 mod run;
+#[cfg(test)]
+mod test_log;
 
 pub use run::{OidcError, ServeConnections, StartError, run, run_without_port};
 

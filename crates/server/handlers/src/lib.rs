@@ -20,7 +20,7 @@ pub use server::{
     AccessControl, Allocations, Apis, Flows, History, KeyCheck, Lifecycle, Monitoring, Network,
     SERVER_PREFIXES, Server, ServerStorage, ShutdownSignals, StartHook, StorageHealth,
 };
-pub use test_server::test_server;
+pub use test_server::{test_config, test_server};
 
 /// ClusterIPs and node ports, for their repair.
 pub mod allocator {

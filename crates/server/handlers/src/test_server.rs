@@ -28,7 +28,7 @@ pub fn test_server(
     halt: CancellationToken,
 ) -> Arc<Server> {
     let storage = storage.into();
-    let config = config();
+    let config = test_config();
     let cache_config =
         pintle_watchcache::Config { values_own_their_buffers: true, ..pintle_watchcache::Config::default() };
     let cache = WatchCache::start(storage.clone(), cache_config, tasks, halt);
@@ -69,7 +69,8 @@ pub fn test_server(
     })
 }
 
-fn config() -> Config {
+/// The settings of [`test_server`]. Their files don't exist.
+pub fn test_config() -> Config {
     let minute = Duration::from_secs(60);
 
     Config {

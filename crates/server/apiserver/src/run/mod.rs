@@ -15,6 +15,8 @@ mod server_tls;
 mod service_accounts;
 mod shutdown_sequence;
 mod stale_series;
+#[cfg(test)]
+mod tests;
 
 pub use authentication::OidcError;
 pub use connection_source::ServeConnections;

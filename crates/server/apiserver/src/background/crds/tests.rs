@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::background::cleanup;
+use crate::test_log::TestLog;
 use pintle_context::{DryRun, EndpointLabels, Scope, VerbLabel};
 use pintle_handlers::{loopback, test_server};
 use pintle_meta::value::parse;
@@ -301,29 +302,9 @@ async fn api_services_stay_while_a_crd_cannot_be_decoded() {
     eventually!(every = RETRY_DELAY, !exists().await).await;
 }
 
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl std::io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        self.0.lock().write(bytes)
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
-}
-
 #[tokio::test(start_paused = true)]
 async fn unreadable_crd_and_api_service_are_logged_once() {
-    let log = Log::default();
-    let writer = log.clone();
-    // With a single subscriber, `tracing` disables a line for all threads if another test is the first to log
-    // it.
-    let _second_subscriber = tracing::Dispatch::new(tracing_subscriber::registry());
-    let _logging = tracing::subscriber::set_default(
-        tracing_subscriber::fmt().with_writer(move || writer.clone()).finish(),
-    );
+    let log = TestLog::capture();
 
     let storage = Arc::new(Memory::new());
     let invalid = Op::put("/registry/apiregistration.k8s.io/apiservices/v1.example.com", "invalid");
@@ -333,7 +314,6 @@ async fn unreadable_crd_and_api_service_are_logged_once() {
     let api_services = crate::background::api_services::run(Arc::clone(&cluster.server));
     timeout(10 * RETRY_DELAY, api_services).await.unwrap_err();
 
-    let log = String::from_utf8(log.0.lock().clone()).unwrap();
-    assert_eq!(log.matches("CRD decoding failed").count(), 1, "{log}");
-    assert_eq!(log.matches("APIService decoding failed").count(), 1, "{log}");
+    assert_eq!(log.count("CRD decoding failed"), 1);
+    assert_eq!(log.count("APIService decoding failed"), 1);
 }
