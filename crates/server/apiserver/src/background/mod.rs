@@ -69,7 +69,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     if !server.config.is_frozen_copy() {
         spawn(repair::run(shared()).boxed());
         spawn(membership::expired_leases::run(shared()).boxed());
-        membership::start(server);
+        membership::start(server).into_iter().for_each(spawn);
     }
 
     if let Some(reloading) = admission_manifests::start(shared()) {
@@ -102,7 +102,5 @@ fn on_request_threads(server: &Server, work: BoxFuture<'static, ()>) -> BoxFutur
     }
 
     let flow = Arc::new(Flow::new("controllers", "", "", true, 0));
-    threads
-        .spawn(&flow, &Arc::default(), server.lifecycle.loops_on_request_threads.track_future(work))
-        .boxed()
+    threads.spawn(&flow, &Arc::default(), work).boxed()
 }
