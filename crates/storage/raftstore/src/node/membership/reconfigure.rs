@@ -20,6 +20,8 @@ use tokio::time::{Instant, timeout};
 const LEARNERS_MAX: usize = 1;
 /// Number of log entries by which a new voter may lag when it is promoted.
 const JOINING_LAG_MAX: u64 = 5000;
+/// Number of rounds in which a member must be silent before it is replaced. They take at least half an election timeout.
+const SILENT_ROUNDS: u32 = 5;
 
 /// Options of membership changes.
 #[derive(Debug)]
@@ -131,16 +133,7 @@ impl Inner {
         }
 
         // A process with copied flags must not evict a member that runs.
-        let asked = Instant::now();
-        tokio::time::sleep(self.timeouts.election / 2).await;
-        if old.id == self.identity.member
-            || self.consensus.last_ack_age(old.id).is_some_and(|age| age <= asked.elapsed())
-        {
-            return Err(NodeError::PeerUrlExists);
-        }
-
-        let remains_voter = |member: &MemberHealth| member.role == Role::Voter && member.id != old.id;
-        self.check_health(members, |health| check_voters(health, remains_voter)).await?;
+        self.check_silence(members, old.id).await?;
 
         let joins_as_voter = role(old) != Role::Learner;
         let learner = Member { peer_urls: old.member.peer_urls.clone(), joins_as_voter, ..Member::default() };
@@ -150,6 +143,27 @@ impl Inner {
             new = format!("{new:x}"),
             "replaced a member that has lost its data directory"
         );
+        Ok(())
+    }
+
+    /// Fails unless a member stays silent in several rounds, in each of which a quorum of the other voters responds.
+    /// Time alone shows nothing, because this leader may be paused or cut off. That can spoil only one round.
+    async fn check_silence(&self, members: &[MemberStatus], id: u64) -> Result<()> {
+        let asked = Instant::now();
+        let remains_voter = |member: &MemberHealth| member.role == Role::Voter && member.id != id;
+
+        for _ in 0..SILENT_ROUNDS {
+            let (others_respond, ()) = tokio::join!(
+                self.check_health(members, |health| check_voters(health, remains_voter)),
+                tokio::time::sleep(self.timeouts.election / 2 / SILENT_ROUNDS),
+            );
+            if id == self.identity.member
+                || self.consensus.last_ack_age(id).is_some_and(|age| age <= asked.elapsed())
+            {
+                return Err(NodeError::PeerUrlExists);
+            }
+            others_respond?;
+        }
         Ok(())
     }
 
