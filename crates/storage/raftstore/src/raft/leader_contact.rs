@@ -31,8 +31,8 @@ pub(super) struct LeaderContact {
 #[derive(Clone, Copy, Debug)]
 struct Contact {
     last_message: Instant,
-    /// A commit index of the leader. It is replaced when it is applied here.
-    target: u64,
+    /// A commit index of the leader. It is replaced when it is applied here. `None` until a leader has announced one.
+    target: Option<u64>,
     target_set: Instant,
     /// When contact was regained; `None` once a target was reached within an election timeout.
     returned: Option<Instant>,
@@ -48,8 +48,9 @@ impl LeaderContact {
         2 * self.election_timeout
     }
 
-    /// Records a message with the leader's commit index, which arrives when this member is at `applied`.
-    pub(super) fn note(&self, committed: u64, applied: u64) {
+    /// Records a message with the leader's commit index, which arrives when this member is at `applied`. A new leader has
+    /// none yet, which says nothing about the lag.
+    pub(super) fn note(&self, committed: Option<u64>, applied: u64) {
         let now = Instant::now();
         let mut slot = self.contact.lock();
         let Some(contact) = slot.as_mut().filter(|contact| now - contact.last_message < self.timeout())
@@ -62,8 +63,8 @@ impl LeaderContact {
 
         contact.last_message = now;
         // The target stays until it is applied, so its age is the delay of this member.
-        if applied >= contact.target {
-            if now - contact.target_set < self.election_timeout {
+        if committed.is_some() && Some(applied) >= contact.target {
+            if contact.target.is_some() && now - contact.target_set < self.election_timeout {
                 contact.returned = None;
             }
             contact.target = committed;
@@ -84,7 +85,7 @@ impl LeaderContact {
     /// Lag of this member at `applied`.
     pub(super) fn lag(&self, applied: u64) -> Lag {
         let Some(contact) = *self.contact.lock() else { return Lag::None };
-        if applied >= contact.target {
+        if Some(applied) >= contact.target {
             return Lag::None;
         }
 
@@ -107,28 +108,39 @@ mod tests {
     async fn a_returning_member_is_behind_until_it_keeps_up_with_the_leader() {
         let contact = LeaderContact::new(ELECTION);
         assert!(!contact.is_recent());
-        contact.note(1000, 10);
+        contact.note(Some(1000), 10);
         assert_eq!(contact.lag(10), Lag::Returning);
 
         advance(ELECTION).await;
-        contact.note(1500, 500);
+        contact.note(Some(1500), 500);
         assert_eq!(contact.lag(500), Lag::Behind);
 
         advance(ELECTION).await;
-        contact.note(2000, 1000);
+        contact.note(Some(2000), 1000);
         assert_eq!(contact.lag(1000), Lag::Behind, "the leader has moved on");
 
-        contact.note(2010, 2000);
+        contact.note(Some(2010), 2000);
         assert_eq!(contact.lag(2000), Lag::None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_without_a_commit_does_not_show_that_a_member_keeps_up() {
+        let contact = LeaderContact::new(ELECTION);
+        contact.note(None, 10);
+        contact.note(None, 10);
+        contact.note(Some(1000), 10);
+
+        advance(ELECTION).await;
+        assert_eq!(contact.lag(500), Lag::Behind);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_member_that_stops_applying_falls_behind() {
         let contact = LeaderContact::new(ELECTION);
-        contact.note(10, 10);
+        contact.note(Some(10), 10);
 
         for _ in 0..APPLY_DELAY_MAX.as_secs() {
-            contact.note(20, 10);
+            contact.note(Some(20), 10);
             assert_eq!(contact.lag(10), Lag::None);
             advance(ELECTION).await;
         }

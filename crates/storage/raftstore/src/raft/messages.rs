@@ -14,11 +14,16 @@ use std::io;
 pub(super) const TERM_MAX: u64 = u64::MAX >> 16;
 
 pub(super) fn wire_append(request: &AppendEntriesRequest<Config>, acknowledged: u64) -> wire::AppendRequest {
+    // A leader announces only a commit of its own term. Until it has one, openraft repeats what an earlier leader has said,
+    // even in a request that it has rejected. After a majority has lost data, that entry may be in no log.
+    let term = request.vote.leader_id.term;
+    let committed = request.leader_commit.filter(|committed| committed.leader_id.term == term);
+
     wire::AppendRequest {
         vote: Some(wire_vote(&request.vote)),
         previous: request.prev_log_id.as_ref().map(wire_log_id),
         entries: request.entries.iter().map(encode_entry).collect(),
-        committed: request.leader_commit.as_ref().map(wire_log_id),
+        committed: committed.as_ref().map(wire_log_id),
         acknowledged,
         term_nonces: Vec::new(),
     }
@@ -174,6 +179,17 @@ mod tests {
         for other in [vote(2, 3, true), vote(3, 3, false), vote(4, 3, true), vote(5, 1, true)] {
             assert_eq!(received(&transfer, other), ordinary, "{other}");
         }
+    }
+
+    #[test]
+    fn a_leader_announces_only_a_commit_of_its_own_term() {
+        let announced = |term| {
+            let committed = Some(raft_wire::LogId { term, index: 9 });
+            let request = read_append(wire::AppendRequest { committed, ..append(3, Some((2, 7)), &[]) });
+            wire_append(&request.unwrap(), 0).committed.map(|committed| committed.index)
+        };
+        assert_eq!(announced(2), None);
+        assert_eq!(announced(3), Some(9));
     }
 
     #[test]

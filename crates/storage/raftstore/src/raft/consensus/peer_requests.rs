@@ -19,6 +19,7 @@ use crate::raft::types::{LogId, Vote};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream, Fuse};
+use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use parking_lot::Mutex;
 use pintle_wire::pintle::peer::{self as wire, AppendRequest};
@@ -129,7 +130,7 @@ impl Consensus {
         let request = request.map_err(AppendRejection::Failed)?;
         self.check_terms_of_leader(&request).map_err(AppendRejection::Failed)?;
 
-        let committed = request.committed.map_or(0, |id| id.index);
+        let committed = request.committed.map(|id| id.index);
         let applied = *self.applied.borrow();
         // Before the other checks: a request that is rejected still shows that the leader is alive.
         self.leader_contact.note(committed, applied);
@@ -146,6 +147,12 @@ impl Consensus {
         let ids = request.prev_log_id.iter().chain(entries).map(entry_id);
         let checked = self.check_entries_of_leader(request.vote.leader_id.term, ids);
         checked.map_err(|error| AppendRejection::Failed(unavailable(&error)))?;
+
+        // openraft would reject a former leader, too, but still use its commit, which a majority may have lost.
+        let own = self.metrics.borrow_watched().vote;
+        if request.vote.leader_id.term < own.leader_id.term {
+            return Err(AppendRejection::HigherVote(own));
+        }
         Ok(request)
     }
 
@@ -302,6 +309,7 @@ fn first_of_later_term(log: &LogReader, mut range: Range<u64>, term: u64) -> io:
 /// Reason why a leader's request is not passed to openraft.
 enum AppendRejection {
     NoSpace,
+    HigherVote(Vote),
     Failed(PeerError),
 }
 
@@ -312,6 +320,7 @@ impl AppendRejection {
                 let outcome = wire::append_response::Outcome::NoSpace(wire::NoSpace {});
                 Ok(wire::AppendResponse { outcome: Some(outcome), ..wire::AppendResponse::default() })
             }
+            AppendRejection::HigherVote(vote) => Ok(wire_appended(&Err(AppendError::HigherVote(vote)))),
             AppendRejection::Failed(error) => Err(error),
         }
     }
