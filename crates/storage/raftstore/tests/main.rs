@@ -11,6 +11,7 @@ mod page_cache;
 mod partitions;
 mod repairs;
 mod served;
+mod stopping;
 mod store;
 
 use std::fs;

@@ -245,6 +245,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn closing_the_store_does_not_wait_for_a_backup_but_aborts_it() {
+        let store = store();
+        let mut stream = stream(Arc::clone(&store), ResponseHeader::default());
+        stream.next().await.unwrap().unwrap();
+
+        store.close().unwrap();
+
+        let last = stream.collect::<Vec<_>>().await.pop().unwrap();
+        assert_eq!(last.err().map(|status| status.code()), Some(tonic::Code::Unavailable));
+    }
+
+    #[tokio::test]
     async fn a_backup_is_the_snapshot_and_its_hash() {
         let store = store();
         let mut backup = Vec::new();

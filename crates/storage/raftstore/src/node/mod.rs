@@ -5,7 +5,7 @@
 //! leases        their expiry and renewal            recovery      a directory that is new, damaged or gone
 //! membership    members, and their changes          maintenance   snapshots, disk space and alarms
 //! auth          users, and what they may do         peer          requests of other members
-//! tenants       their limits and life cycle         start         puts all of that together
+//! tenants       their limits and life cycle         start, stop   put all of that together, and end it
 //! ```
 //!
 //! etcd's API, embedded callers and peers all use this interface.
@@ -21,6 +21,7 @@ mod peer;
 pub mod recovery;
 pub(crate) mod requests;
 mod start;
+mod stop;
 mod telemetry;
 pub mod tenants;
 mod ticks;
@@ -43,11 +44,11 @@ pub use recovery::repairs::Part;
 pub use start::{Options, ResourceLimits, StartError};
 pub use telemetry::{METRIC_LABELS, describe};
 
-use crate::executor;
 use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};
 use crate::raft::{Consensus, DiskQuota, DiskStall, Lag, Leadership, Peers, Progress, RaftTimeouts};
 use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
+use directory::gate::Gate;
 use ids::IdGenerator;
 use leases::LeaseExpiry;
 use membership::reconfigure::ReconfigureOptions;
@@ -60,7 +61,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use telemetry::NodeCounters;
-use tokio::sync::watch;
+use tokio::sync::{OnceCell, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -99,6 +100,10 @@ struct Inner {
     disk_quota: DiskQuota,
     recovery: Recovery,
     data_dir: Arc<dyn DataDir>,
+    /// Owns all that is open in the data directory.
+    gate: Arc<Gate>,
+    /// Set when a stop has closed the store and the gate.
+    closed: OnceCell<()>,
     member_file: Arc<MemberFile>,
     reads: LinearizableReads,
     large_reads: Arc<tokio::sync::Semaphore>,
@@ -386,35 +391,6 @@ impl Node {
         let confirmed = tokio::time::timeout(requests::propose::WRITE_TIMEOUT, self.linearize()).await;
         if !matches!(confirmed, Ok(Ok(()))) {
             tracing::info!("the new leader has not confirmed the last writes; their outcome may be unknown");
-        }
-    }
-
-    /// Stops consensus and writes pending data.
-    pub async fn stop(&self) {
-        self.end_streams();
-        self.stop.cancel();
-        self.inner.leader_lost.send_replace(true);
-
-        self.inner.consensus.stop().await;
-        self.tasks.close();
-        self.tasks.wait().await;
-
-        // Last, when consensus has stopped and applies no more entries.
-        if self.inner.is_frozen() && self.inner.fatal_error.borrow().is_none() {
-            // A signal has come before the member could restart by itself.
-            self.inner.save().await;
-        }
-        self.inner.fail(FatalError::Consensus("consensus has stopped".to_owned()));
-        let store = Arc::clone(&self.inner.store);
-        match executor::blocking(move || store.flush()).await {
-            Ok(Ok(())) => {}
-            // The missing records are applied again from the log.
-            Ok(Err(error)) => {
-                tracing::warn!(%error, "can't flush the state database; the next start uses the log")
-            }
-            Err(error) => {
-                tracing::error!(%error, "flush of the state database panicked; the next start uses the log")
-            }
         }
     }
 }

@@ -5,8 +5,11 @@ use super::leases::{LeaseExpiry, revoke_expired_leases};
 use super::recovery::Recovery;
 use super::telemetry::{self, NodeCounters};
 use super::{FatalError, Inner, Node, maintenance};
+use crate::executor;
 use crate::log::{self, Log};
 use crate::node::directory::data_dir::{DataDir, DataDirError};
+use crate::node::directory::gate::Gate;
+use crate::node::directory::gated_data_dir::GatedDataDir;
 use crate::node::directory::identity::member_id;
 use crate::node::directory::local_data_dir::LocalDataDir;
 use crate::node::maintenance::{alarms, disk_stall, integrity};
@@ -23,7 +26,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{OnceCell, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -208,11 +211,24 @@ impl Node {
         transport: &dyn Transport,
     ) -> BoxFuture<'_, Result<Node, StartError>> {
         // Boxed, so that consensus is compiled in this crate and not in each caller.
-        Box::pin(Node::open(data_dir, options, transport))
+        Box::pin(async move {
+            let gate = Arc::default();
+            let data_dir = Arc::new(GatedDataDir::new(&gate, data_dir));
+            let started = Node::open(data_dir, Arc::clone(&gate), options, transport).await;
+
+            // The caller may try again at once.
+            if started.is_err()
+                && let Err(error) = executor::blocking(move || gate.close()).await
+            {
+                tracing::error!(%error, "can't close the data directory after a failed start");
+            }
+            started
+        })
     }
 
     async fn open(
         data_dir: Arc<dyn DataDir>,
+        gate: Arc<Gate>,
         options: Options,
         transport: &dyn Transport,
     ) -> Result<Node, StartError> {
@@ -230,12 +246,12 @@ impl Node {
         // other members make contact within one election timeout after the last heartbeat.
         let may_be_contacted = transport.is_networked() && !options.is_disposable;
         let founder_delay = if may_be_contacted { options.timeouts.election * 3 / 2 } else { Duration::ZERO };
-        let parts = Components { recovery, log, store, peers, founder_delay };
+        let parts = Components { gate, recovery, log, store, peers, founder_delay };
         Node::assemble(parts, options).await
     }
 
     async fn assemble(parts: Components, options: Options) -> Result<Node, StartError> {
-        let Components { recovery, log, store, peers, founder_delay } = parts;
+        let Components { gate, recovery, log, store, peers, founder_delay } = parts;
         versions::check(store.cluster_version(), options.resource_limits.max_cluster_version)?;
 
         let disk_quota = DiskQuota::default();
@@ -281,6 +297,8 @@ impl Node {
             log_scrubber,
             disk_quota,
             data_dir: recovery.fenced_data_dir(),
+            gate,
+            closed: OnceCell::new(),
             member_file: Arc::clone(&recovery.member_file),
             recovery,
             reads,
@@ -358,6 +376,7 @@ impl Node {
 }
 
 struct Components {
+    gate: Arc<Gate>,
     recovery: Recovery,
     log: Log,
     store: Arc<Store>,

@@ -51,6 +51,8 @@ use tokio::time::timeout;
 
 /// Maximum number of entries in a message to a peer. The log store limits their size.
 const PAYLOAD_ENTRIES: u64 = 4096;
+/// Longest wait of a stop for the last entries. A replay of the log or the installation of a snapshot can take minutes.
+const LAST_APPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Configuration of consensus.
 #[derive(Clone, Copy, Debug)]
@@ -401,10 +403,16 @@ impl Consensus {
         self.raft.trigger().purge_log(index).await.map_err(stopped)
     }
 
-    /// Stops consensus on this member.
+    /// Stops consensus on this member, and gives it a moment to apply the entries that it knows to be committed.
     pub async fn stop(&self) {
         if let Err(error) = self.raft.shutdown().await {
             tracing::error!(%error, "consensus did not stop properly; its state is recovered at the next start");
+        }
+
+        // openraft does not wait for its task that applies entries. That task has the sender.
+        let mut applied = self.applied.clone();
+        if timeout(LAST_APPLY_TIMEOUT, async { while applied.changed().await.is_ok() {} }).await.is_err() {
+            tracing::info!("entries or a snapshot are still being applied; the next start completes that");
         }
     }
 }

@@ -198,6 +198,17 @@ impl Records {
         self.shared.queue.wait_for_flush(wanted)
     }
 
+    /// Blocks until everything pushed before is written and flushed, and the writer has ended.
+    pub(crate) fn close(&self) -> Result<(), DiskError> {
+        self.shared.queue.close();
+        self.driver.end();
+
+        let failure = self.shared.queue.failure();
+        // Nobody may wait for the writer from now on.
+        self.shared.queue.fail(DiskError::system("is no longer written", "the member has stopped"));
+        failure.map_or(Ok(()), Err)
+    }
+
     /// Unwritten bytes.
     pub(crate) fn unwritten(&self) -> usize {
         self.shared.queue.unwritten()

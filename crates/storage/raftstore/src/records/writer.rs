@@ -272,7 +272,7 @@ fn missing_record_error(at: ChangeId) -> DiskError {
 
 #[derive(Debug)]
 pub(super) enum Driver {
-    Thread(Option<JoinHandle<()>>),
+    Thread(Mutex<Option<JoinHandle<()>>>),
     /// Simulated.
     Task {
         writer: Arc<Mutex<Writer>>,
@@ -284,7 +284,7 @@ impl Driver {
     /// Starts the writer; in a simulation it writes at least every `write_after`.
     pub(super) fn start(writer: Writer, write_after: Duration) -> Driver {
         if !executor::is_simulated() {
-            return Driver::Thread(Some(writer.start()));
+            return Driver::Thread(Mutex::new(Some(writer.start())));
         }
 
         let writer = Arc::new(Mutex::new(writer));
@@ -316,10 +316,10 @@ impl Driver {
     }
 
     /// Writes what is queued and stops. The queue must be closed.
-    pub(super) fn end(&mut self) {
+    pub(super) fn end(&self) {
         match self {
             Driver::Thread(thread) => {
-                if thread.take().is_some_and(|thread| thread.join().is_err()) {
+                if thread.lock().take().is_some_and(|thread| thread.join().is_err()) {
                     tracing::error!("state database writer panicked");
                 }
             }

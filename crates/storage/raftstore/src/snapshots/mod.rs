@@ -122,8 +122,8 @@ pub enum SnapshotError {
     /// The receiver of the snapshot stopped reading or was too slow.
     #[error("snapshot aborted: {0}")]
     Aborted(&'static str),
-    /// An earlier entry could not be applied.
-    #[error("can't create a snapshot: applying an entry failed, so the state may be inconsistent")]
+    /// The store is closed, or an earlier entry could not be applied.
+    #[error("can't create a snapshot: the member has stopped")]
     Stopped,
 }
 

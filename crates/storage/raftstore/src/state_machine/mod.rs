@@ -152,8 +152,8 @@ pub enum ApplyError {
     /// The state database can't be written.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The store has stopped after an earlier error.
-    #[error("the store has stopped because an entry could not be applied")]
+    /// The store is closed, or has stopped after an earlier error.
+    #[error("the store is closed, or an earlier entry could not be applied")]
     Stopped,
 }
 

@@ -104,14 +104,20 @@ impl CompactionGc {
         self.queue.notifier.notify_one();
     }
 
-    /// Waits until all earlier compactions are removed from memory and queued for removal from disk. In a simulation,
-    /// removes them now, unless a pin delays it.
+    /// Makes the removal end after its current step.
+    pub(super) fn cancel(&self) {
+        self.queue.progress.lock().closing = true;
+        self.queue.changed.notify_all();
+    }
+
+    /// Waits until all earlier compactions are removed from memory and queued for removal from disk, or until that is
+    /// cancelled. In a simulation, removes them now, unless a pin delays it.
     pub(super) fn wait(&self) {
         let requested = self.queue.progress.lock().requested;
         match &self.driver {
             Driver::Thread(_) => {
                 let mut progress = self.queue.progress.lock();
-                while progress.done < requested {
+                while progress.done < requested && !progress.closing {
                     self.queue.changed.wait(&mut progress);
                 }
             }
@@ -206,6 +212,9 @@ impl GcQueue {
             let mut from = Some(Bytes::new());
             while let Some(key) = from {
                 tokio::time::sleep(executor::latency()).await;
+                if self.progress.lock().closing {
+                    return;
+                }
                 // A step that a pin prevents is tried again.
                 from = step(&shared, &key).unwrap_or(Some(key));
             }
@@ -372,8 +381,7 @@ fn warn_of_failed_defragmentation(error: &DefragmentError) {
 
 impl Drop for CompactionGc {
     fn drop(&mut self) {
-        self.queue.progress.lock().closing = true;
-        self.queue.changed.notify_all();
+        self.cancel();
 
         if let Driver::Thread(thread) = &mut self.driver
             && thread.take().is_some_and(|thread| thread.join().is_err())

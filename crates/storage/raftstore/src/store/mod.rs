@@ -142,7 +142,7 @@ pub enum ReadError {
     /// A record can't be read.
     #[error(transparent)]
     Damaged(#[from] Damaged),
-    /// An entry could not be applied, so the store has stopped.
+    /// The store is closed, or an entry could not be applied.
     #[error("etcdserver: server stopped")]
     Stopped,
 }
@@ -299,6 +299,17 @@ impl Store {
     /// [`DiskError`]: nothing can be written any more.
     pub fn flush(&self) -> Result<(), DiskError> {
         self.shared.with_records(Records::flush)
+    }
+
+    /// Writes all applied entries to the state database, and ends the work in the background. All further requests fail,
+    /// and so do the watches, hashes and copies of the state that are under way. Blocks.
+    ///
+    /// # Errors
+    /// [`DiskError`] if the state database lacks entries.
+    pub(crate) fn close(&self) -> Result<(), DiskError> {
+        self.shared.stop();
+        self.compaction_gc.cancel();
+        self.shared.with_records(Records::close)
     }
 
     /// Blocks until all compacted revisions are removed from memory.

@@ -1,6 +1,6 @@
 //! Range reads and hashes. Keys and versions are selected while the state is locked; values are read afterwards.
 
-use super::shared::Shared;
+use super::shared::{Shared, Stopped};
 use super::{HashKv, ReadError, Store};
 use crate::counters::Counters;
 use crate::executor;
@@ -92,15 +92,16 @@ impl Store {
         read: impl Fn() -> Result<Result<T, Damaged>, ReadError>,
     ) -> Result<T, ReadError> {
         self.shared.counters.ranges.fetch_add(1, Ordering::Relaxed);
+        let attempt = || self.shared.unless_stopped(read())?;
         for _ in 0..TRIES {
-            if let Ok(result) = read()? {
+            if let Ok(result) = attempt()? {
                 return Ok(result);
             }
             self.shared.counters.range_retries.fetch_add(1, Ordering::Relaxed);
         }
 
         let _pin = self.shared.pins.pin();
-        Ok(read()??)
+        Ok(attempt()??)
     }
 
     fn select_read_txn(&self, request: &TxnRequest) -> Result<(ReadTxn, Arc<Records>), ReadError> {
@@ -171,7 +172,7 @@ impl Store {
         Ok(fold(sum))
     }
 
-    /// Returns an error if an entry could not be applied, because the state may be inconsistent.
+    /// Returns an error if the store is closed, or if an entry could not be applied.
     pub(super) fn check_running(&self) -> Result<(), ReadError> {
         if self.shared.is_stopped() { Err(ReadError::Stopped) } else { Ok(()) }
     }
@@ -214,8 +215,8 @@ fn hash_records(
 }
 
 /// Calls `visit` for each record that is visible at `compacted` or later, up to `revision`, in order. The caller must
-/// hold a pin.
-pub(super) fn for_each_visible<E: From<Damaged>>(
+/// hold a pin. It ends early if the store stops.
+pub(super) fn for_each_visible<E: From<Damaged> + From<Stopped>>(
     shared: &Shared,
     records: &Records,
     compacted: u64,
@@ -230,7 +231,8 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
     while !remaining.is_empty() {
         let (change_ids, rest) = remaining.split_at(at_once.min(remaining.len()));
         let mut bytes = 1;
-        for (at, record) in change_ids.iter().zip(records.find_all_once(change_ids)?) {
+        let found = shared.unless_stopped(records.find_all_once(change_ids))??;
+        for (at, record) in change_ids.iter().zip(found) {
             let record = record.ok_or_else(|| missing_record(*at))?;
             bytes += record.encoded_len();
             visit(&record)?;

@@ -109,7 +109,7 @@ impl Scan {
         let ids: Vec<ChangeId> = part.iter().rev().map(|(_, version)| version.at).collect();
         // In a statement of its own, so that the state is not locked while the disk is read.
         let records = Arc::clone(&self.store.shared.state.read().records);
-        let records = records.find_all_once(&ids)?;
+        let records = self.store.shared.unless_stopped(records.find_all_once(&ids))??;
 
         let mut kvs = Vec::with_capacity(part.len());
         let mut bytes = 0;

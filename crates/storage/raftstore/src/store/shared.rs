@@ -1,12 +1,13 @@
 //! State shared by the store, its watchers and the compaction.
 
-use super::Options;
 use super::tokens::Tokens;
+use super::{DefragmentError, Options, ReadError};
 use crate::counters::Counters;
 use crate::disk::DiskError;
 use crate::key_index::{ChangeId, Damaged, LeaseRecord, Span};
 use crate::log::{EntryId, SyncedEntries};
 use crate::records::{Records, StateMetadata};
+use crate::snapshots::SnapshotError;
 use crate::state_machine::State;
 use crate::state_machine::auth::Rights;
 use crate::watch::{WatchSource, WatcherGroups};
@@ -26,7 +27,7 @@ pub(super) struct Shared {
     pub(super) rights_changed: watch::Sender<()>,
     pub(super) pins: Pins,
     pub(super) counters: Arc<Counters>,
-    /// Set when an entry could not be applied: the state may be inconsistent and must not be read.
+    /// Set when the store is closed, or when an entry could not be applied, so that the state may be inconsistent.
     stopped: AtomicBool,
     /// The first damaged record that was confirmed.
     pub(super) damage: OnceLock<Damaged>,
@@ -51,6 +52,28 @@ pub(super) struct Shared {
     pub(super) filling: Mutex<()>,
     /// Number of snapshots waiting to be installed. They end a defragmentation early.
     pub(super) installing: AtomicUsize,
+}
+
+/// The store has stopped during a read.
+#[derive(Debug)]
+pub(super) struct Stopped;
+
+impl From<Stopped> for ReadError {
+    fn from(Stopped: Stopped) -> ReadError {
+        ReadError::Stopped
+    }
+}
+
+impl From<Stopped> for SnapshotError {
+    fn from(Stopped: Stopped) -> SnapshotError {
+        SnapshotError::Stopped
+    }
+}
+
+impl From<Stopped> for DefragmentError {
+    fn from(Stopped: Stopped) -> DefragmentError {
+        DefragmentError::Interrupted
+    }
 }
 
 /// State that changes atomically.
@@ -130,6 +153,11 @@ impl Shared {
 
     pub(super) fn is_stopped(&self) -> bool {
         self.stopped.load(Ordering::Acquire)
+    }
+
+    /// Returns the outcome of a read, unless the store has stopped. A read from a closed disk would look like damage.
+    pub(super) fn unless_stopped<T>(&self, outcome: T) -> Result<T, Stopped> {
+        if self.is_stopped() { Err(Stopped) } else { Ok(outcome) }
     }
 
     /// Makes all further requests fail.

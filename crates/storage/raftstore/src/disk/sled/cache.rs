@@ -64,6 +64,11 @@ impl CacheBound {
         Ok(CacheBound { bytes, added: AtomicU64::new(0), rest_ends: Mutex::new(Instant::now()), probes })
     }
 
+    /// Drops the trees, which keep the database open.
+    pub(super) fn close(&mut self) {
+        self.probes.take();
+    }
+
     /// Records that sled may have cached `bytes` more, and makes it evict nodes when the limit is exceeded.
     pub(super) fn note(&self, db: &sled::Db, bytes: usize) -> sled::Result<()> {
         let bytes = bytes as u64;

@@ -17,7 +17,12 @@ pub(super) fn wait_for_release(path: &Path, timeout: Duration) -> io::Result<()>
     let opened = File::options().write(true).open(path);
     // sled creates a missing file, and reports one that can't be opened.
     let Ok(file) = opened else { return Ok(()) };
+    wait_for_release_of(&file, timeout)
+        .map_err(|error| io::Error::new(error.kind(), format!("{error} on {}", path.display())))
+}
 
+/// The same for a file that is open for writing.
+pub(super) fn wait_for_release_of(file: &File, timeout: Duration) -> io::Result<()> {
     let mut waited = Duration::ZERO;
     loop {
         match file.try_lock() {
@@ -25,7 +30,7 @@ pub(super) fn wait_for_release(path: &Path, timeout: Duration) -> io::Result<()>
             Ok(()) => return file.unlock(),
             Err(TryLockError::Error(error)) => return Err(error),
             Err(TryLockError::WouldBlock) if waited >= timeout => {
-                return Err(io::Error::other(format!("another process holds a lock on {}", path.display())));
+                return Err(io::Error::other("another process holds a lock"));
             }
             Err(TryLockError::WouldBlock) => {}
         }

@@ -61,7 +61,7 @@ pub struct SledVolume {
 struct SledDisk {
     /// `Some` until this is dropped.
     db: Option<sled::Db>,
-    /// sled's file, to sync it.
+    /// sled's file, to sync it and to wait for its lock.
     file: fs::File,
     cache: CacheBound,
 }
@@ -290,7 +290,7 @@ impl SledDisk {
     fn open(config: &sled::Config, cache_bytes: u64) -> sled::Result<SledDisk> {
         let db = config.open()?;
         let cache = CacheBound::new(&db, cache_bytes)?;
-        let file = fs::File::open(config.path.join(FILE))?;
+        let file = fs::File::options().write(true).open(config.path.join(FILE))?;
         Ok(SledDisk { db: Some(db), file, cache })
     }
 
@@ -326,6 +326,7 @@ impl Drop for SledDisk {
     fn drop(&mut self) {
         let db = self.db.take();
         let close = || {
+            self.cache.close();
             drop(db);
             Ok(())
         };
@@ -335,6 +336,14 @@ impl Drop for SledDisk {
                 %error,
                 "can't flush the state database; the next start reads the entries from the log"
             );
+        }
+
+        // sled's threads write until they release the lock. That of a removed file passes to the thread that frees it.
+        let released = self.has_deleted_files().and_then(|is_removed| {
+            if is_removed { Ok(()) } else { lock::wait_for_release_of(&self.file, LOCK_TIMEOUT) }
+        });
+        if let Err(error) = released {
+            tracing::warn!(%error, "the state database is not closed yet; the next start waits for it");
         }
     }
 }

@@ -24,6 +24,9 @@ pub enum DataDirError {
     /// Another process uses the directory.
     #[error("{} is in use by another process", .0.display())]
     InUse(PathBuf),
+    /// The member has stopped, and another one may use the directory.
+    #[error("the member has stopped, and closed its data directory")]
+    Closed,
     /// A restore into the directory has gone wrong.
     #[error(
         "{} can't be used: {fault}. To restore a backup, run `pintle ctl snapshot restore` with an empty --data-dir, \

@@ -42,7 +42,7 @@ const NAMES: [&CStr; 9] = [
 pub(crate) struct LocalDataDir {
     path: PathBuf,
     /// Lock on the directory. `None` if the directory was never used and is only read.
-    _lock: Option<File>,
+    lock: Option<File>,
     pub(in crate::node) expendable: ExpendableFiles,
 }
 
@@ -98,7 +98,7 @@ impl LocalDataDir {
         match File::open(path.join("lock")) {
             Ok(lock) => LocalDataDir::with_lock(path, lock),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Ok(LocalDataDir { path: path.to_owned(), _lock: None, expendable: ExpendableFiles::of(path) })
+                Ok(LocalDataDir { path: path.to_owned(), lock: None, expendable: ExpendableFiles::of(path) })
             }
             Err(source) => Err(DataDirError::Io { path: path.join("lock"), source }),
         }
@@ -108,7 +108,7 @@ impl LocalDataDir {
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => Ok(LocalDataDir {
                 path: path.to_owned(),
-                _lock: Some(lock),
+                lock: Some(lock),
                 expendable: ExpendableFiles::of(path),
             }),
             Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::InUse(path.to_owned())),
@@ -135,6 +135,15 @@ impl LocalDataDir {
     /// What this user can still take of the disk.
     pub(crate) fn free(&self) -> io::Result<Room> {
         Ok(Room::free_on(&rustix::fs::statvfs(&self.path)?))
+    }
+}
+
+impl Drop for LocalDataDir {
+    fn drop(&mut self) {
+        // A child process that is just starting has a copy of the descriptor, so closing it may not release the lock.
+        if let Some(Err(error)) = self.lock.as_ref().map(File::unlock) {
+            tracing::debug!(%error, "can't unlock the data directory; closing its lock file does that");
+        }
     }
 }
 

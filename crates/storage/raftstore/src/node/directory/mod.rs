@@ -3,6 +3,8 @@
 
 pub(super) mod data_dir;
 pub(crate) mod etcd_guard;
+pub(super) mod gate;
+pub(super) mod gated_data_dir;
 pub(super) mod identity;
 pub(crate) mod local_data_dir;
 pub(crate) mod member_file;

@@ -55,7 +55,9 @@ impl Node {
     /// Deletes this member's history. A running archiver then begins a new one.
     pub(crate) async fn purge_history(&self) -> io::Result<()> {
         let directory = self.history_directory();
+        let gate = Arc::clone(&self.inner.gate);
         let purge = move || loop {
+            let _operation = gate.enter()?;
             match fs::remove_dir_all(&directory) {
                 // The archiver has added a file meanwhile. It stops, because its key is gone.
                 Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => {}
@@ -95,7 +97,12 @@ impl Node {
             return ReadResponse::default();
         };
 
-        match executor::blocking(move || files.read(&request.path, request.offset, CHUNK_BYTES)).await {
+        let gate = Arc::clone(&self.inner.gate);
+        let read = move || {
+            let _operation = gate.enter()?;
+            files.read(&request.path, request.offset, CHUNK_BYTES)
+        };
+        match executor::blocking(read).await {
             Ok(Ok(outcome)) => ReadResponse { outcome },
             Ok(Err(error)) => failure(error),
             Err(error) => failure(error),
