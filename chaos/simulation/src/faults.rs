@@ -10,6 +10,8 @@ mod data_loss;
 mod disks;
 mod restore;
 
+pub(crate) use restore::BUMP;
+
 use crate::damage::Target;
 use crate::network::{Address, CLIENTS, NetworkQuality};
 use crate::simulation::{HOSTS, PROGRESS_WITHIN, SECOND, Simulation};

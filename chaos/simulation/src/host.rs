@@ -5,7 +5,7 @@
 
 mod options;
 
-pub(crate) use options::{BATCH_BYTES, Flags, SCRUB_REST};
+pub(crate) use options::{BATCH_BYTES, Flags, RAFT_TIMEOUTS, SCRUB_REST};
 
 use crate::disk_contents::after_power_loss;
 use crate::network::{Address, Network, NodeTransport, ReachableNode};
@@ -14,13 +14,13 @@ use parking_lot::Mutex;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::crash_point::{self, CrashPoint};
 use pintle_raftstore::executor::{DiskSpeeds, set_disk_speeds};
-use pintle_raftstore::node::{FatalError, Node, StartError};
+use pintle_raftstore::node::{FatalError, Node, Options, StartError};
 use pintle_raftstore::raft::RaftTimeouts;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Builder, EnterGuard, Handle, Runtime};
 
 /// Number of members that a cluster has at first, or grows to. They are on the first machines.
 pub(crate) const MEMBERS: usize = 3;
@@ -70,8 +70,10 @@ pub(crate) struct Host {
     pub(crate) replaces_lost_member: bool,
     /// Whether its member shares values with an API server, as embedded storage does.
     pub(crate) shares_values: bool,
-    /// Whether its member was asked to stop.
-    pub(crate) is_stopping: bool,
+    /// Whether its member publishes its client URL as soon as it can.
+    pub(crate) announces: bool,
+    /// Whether the process goes on after its member has failed, as it does when it was asked to stop.
+    pub(crate) ignores_failure: bool,
     /// Time at which its stopped member is restarted.
     pub(crate) restart_at: Option<u64>,
     /// Time that its monotonic clock has yet to advance, in nanoseconds.
@@ -129,14 +131,15 @@ impl Host {
             pace: 1000,
             wall_offset: 0,
             flags: Flags::default(),
-            timeouts: options::RAFT_TIMEOUTS,
+            timeouts: RAFT_TIMEOUTS,
             running: None,
             lost_member: None,
             is_damaged: false,
             is_restarted: false,
             replaces_lost_member: true,
             shares_values: false,
-            is_stopping: false,
+            announces: true,
+            ignores_failure: false,
             restart_at: None,
             behind: 0,
         }
@@ -146,10 +149,14 @@ impl Host {
         self.running.as_ref()?.node.as_ref()
     }
 
+    /// Makes this thread read the clock of the process. Outside of its runtime, the member would read the real one.
+    pub(crate) fn enter(&self) -> Option<EnterGuard<'_>> {
+        Some(self.running.as_ref()?.runtime.enter())
+    }
+
     /// ID of the leader that its member is in contact with.
     pub(crate) fn leader_in_contact(&self) -> Option<u64> {
-        // Outside of its runtime, the member would read the real clock.
-        let _clock = self.running.as_ref()?.runtime.enter();
+        let _clock = self.enter()?;
         let node = self.node()?;
         if node.has_leader() { node.leadership().leader } else { None }
     }
@@ -165,13 +172,19 @@ impl Host {
         self.node().is_some_and(Node::is_in_raft) && !self.is_delayed() && self.disk.is_healthy()
     }
 
-    /// Starts the member. `scale` multiplies its limits.
-    pub(crate) fn start(&mut self, net: &Network, seed: u64, scale: u64) {
-        net.note(format_args!("{} starts", self.address));
+    /// Options for the next start of the member. `scale` multiplies its limits.
+    pub(crate) fn options(&self, scale: u64) -> Options {
         let mut options = self.flags.options(self.address, self.timeouts, scale);
         options.resource_limits.store.shares_values = self.shares_values;
-        options.is_restarted = std::mem::take(&mut self.is_restarted);
+        options.is_restarted = self.is_restarted;
         options.replaces_lost_member = self.replaces_lost_member;
+        options
+    }
+
+    /// Starts the member.
+    pub(crate) fn start(&mut self, net: &Network, seed: u64, options: Options) {
+        net.note(format_args!("{} starts", self.address));
+        let announces = self.announces;
         let data_dir = Arc::new(self.disk.clone());
         let transport = NodeTransport { net: net.clone(), address: self.address };
         let results = Arc::new(Mutex::new(ProcessResults::default()));
@@ -184,8 +197,9 @@ impl Host {
             let node = started.as_ref().ok().cloned();
             reported.lock().started = Some(started);
             if let Some(node) = node {
-                let announced = node.clone();
-                Handle::current().spawn(async move { announce(&announced, &name).await });
+                if announces {
+                    Handle::current().spawn(announce(node.clone(), name));
+                }
                 let failure = node.failure().await;
                 if failure.is_repaired_by_restart() {
                     node.resign().await;
@@ -196,7 +210,8 @@ impl Host {
         });
 
         self.restart_at = None;
-        self.is_stopping = false;
+        self.is_restarted = false;
+        self.ignores_failure = false;
         self.behind = 0;
         self.running =
             Some(Running { runtime, node: None, must_stop_by: None, results, pause: None, crash: None });
@@ -252,7 +267,7 @@ impl Host {
         }
 
         let ProcessResults { started, failed } = std::mem::take(&mut *running.results.lock());
-        if let Some(failed) = failed.filter(|_| !self.is_stopping) {
+        if let Some(failed) = failed.filter(|_| !self.ignores_failure) {
             return ProcessEvent::Ended(failed);
         }
 
@@ -301,9 +316,9 @@ pub const fn is_repeatable() -> bool {
 }
 
 /// Publishes the client URL of the member, as a server does when it is ready.
-async fn announce(node: &Node, name: &str) {
+pub(crate) async fn announce(node: Node, name: String) {
     let urls = vec![format!("http://node-{name}:2379")];
-    while node.announce(name, urls.clone()).await.is_err() {
+    while node.announce(&name, urls.clone()).await.is_err() {
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
 }

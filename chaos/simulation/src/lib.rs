@@ -1,6 +1,6 @@
 //! Deterministic simulation of a cluster and its clients in one thread and with virtual time, driven by a seed. The
 //! members run the production code, including the format of the log; only disks, network and clocks are simulated.
-//! `kubernetes` adds API servers to that cluster.
+//! `kubernetes` adds API servers to that cluster. In a [`World`], a test decides what happens, in place of the seed.
 //!
 //! Sockets, processes and sled are not simulated; the chaos tests cover them.
 //!
@@ -42,6 +42,8 @@ pub use host::is_repeatable;
 pub use kubernetes::{
     ApiSeed, Soak, SoakOutcome, is_api_repeatable, run_in_this_process, simulate_api, soak,
 };
+pub use network::{Address, url};
 pub use simulation::{
-    Case, Layout, Outcome, Verdict, simulate, simulate_mishaps, simulate_with_users, sweep_case,
+    Call, Case, Layout, Member, Outcome, Verdict, World, WorldBuilder, simulate, simulate_mishaps,
+    simulate_with_users, sweep_case,
 };

@@ -6,6 +6,7 @@
 //!   |-- processes  members that start and stop, and whether a fault explains it
 //!   |-- health     whether a majority is healthy and connected, and then acknowledges writes
 //!   |-- recovery   the cluster after the last fault
+//!   |-- world      the steps with which tests, the sweep and the mishaps script a cluster
 //!   |-- sweep      one case of damage to the files of a member, in place of random faults
 //!   |-- mishaps    what operators do to the directories of any number of members, in place of random faults
 //!   '-- workload   clients and watches, with their observations
@@ -16,15 +17,16 @@ mod mishaps;
 mod processes;
 mod recovery;
 mod run;
-mod script;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod world;
 
 pub(crate) use health::PROGRESS_WITHIN;
 pub use mishaps::simulate_mishaps;
 pub use run::{Outcome, simulate, simulate_with_users};
 pub use sweep::{Case, Layout, Verdict, sweep_case};
+pub use world::{Call, Member, World, WorldBuilder};
 
 use crate::agreement::Agreement;
 use crate::faults::ActiveFaults;
@@ -37,6 +39,7 @@ use crate::trace::Trace;
 use health::Health;
 use parking_lot::Mutex;
 use pintle_raftstore::node::Node;
+use processes::{Exit, Supervisor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,10 +82,9 @@ pub(crate) struct Simulation {
     may_refuse: bool,
     /// The messages of those members.
     refusals: BTreeSet<String>,
-    /// Whether a member may exit for any reason, because only the data is judged.
-    may_exit: bool,
-    /// The message with which the member of each machine has last exited.
-    exits: BTreeMap<Address, String>,
+    supervisor: Supervisor,
+    /// Why the member of each machine has last exited, unless the supervisor is strict.
+    exits: BTreeMap<Address, Exit>,
 }
 
 impl Simulation {
@@ -106,7 +108,7 @@ impl Simulation {
             has_users: false,
             may_refuse: false,
             refusals: BTreeSet::new(),
-            may_exit: false,
+            supervisor: Supervisor::Strict,
             exits: BTreeMap::new(),
         }
     }

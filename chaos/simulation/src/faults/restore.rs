@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Number by which a restore increases the revision: more than a run writes.
-const BUMP: u64 = 1_000_000;
+pub(crate) const BUMP: u64 = 1_000_000;
 
 /// Number of backup files that this process has written.
 static FILES: AtomicU64 = AtomicU64::new(0);
@@ -63,7 +63,7 @@ impl Simulation {
 
         let mut last = None;
         for address in 0..size {
-            let (disk, restored) = self.restored_disk(backup, address, size, bump)?;
+            let (disk, restored) = self.restored_disk(backup, address, size, bump, None)?;
             let host = &mut self.hosts[address];
             host.disk = disk;
             host.flags =
@@ -82,20 +82,22 @@ impl Simulation {
         snapshot.read(0, usize::MAX).ok()
     }
 
-    /// Restores a backup to a new disk, for one of `size` members. Returns `None` after a violation.
+    /// Restores a backup to a new disk, for one of `size` members. Without a `token`, the backup gives one. Returns
+    /// `None` after a violation.
     pub(crate) fn restored_disk(
         &mut self,
         backup: &[u8],
         address: Address,
         size: usize,
         bump: u64,
+        token: Option<String>,
     ) -> Option<(Disk, Restored)> {
         let options = RestoreOptions {
             backup: backup_path(),
             directory: PathBuf::new(),
             name: address.to_string(),
             members: Flags::initial((0..size).collect()).peer_urls(),
-            token: None,
+            token,
             bump: Bump::By(bump),
             undone_revisions: 0,
             discard_auth: false,

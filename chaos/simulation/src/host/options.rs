@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// Raft timeouts, shorter than in production so that a run contains more elections.
-pub(super) const RAFT_TIMEOUTS: RaftTimeouts =
+pub(crate) const RAFT_TIMEOUTS: RaftTimeouts =
     RaftTimeouts { heartbeat: Duration::from_millis(50), election: Duration::from_millis(300) };
 
 /// Maximum size of a log record: so small that one command often needs several records.

@@ -14,7 +14,8 @@ mod pipe;
 mod socket;
 mod sockets;
 
-pub(crate) use peers::{NodeTransport, url};
+pub(crate) use peers::NodeTransport;
+pub use peers::url;
 pub(crate) use pipe::{StreamSender, pipe};
 pub(crate) use socket::Socket;
 pub(crate) use sockets::Sockets;
@@ -33,8 +34,8 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// Address of a member.
-pub(crate) type Address = usize;
+/// Address of a machine. Those of storage members count from 0.
+pub type Address = usize;
 /// Address of all clients.
 pub(crate) const CLIENTS: Address = 1000;
 /// A lost message is dropped after this time, when its sender has certainly timed out, in microseconds.
@@ -63,6 +64,8 @@ struct State {
     cut: BTreeSet<(Address, Address)>,
     /// Members whose own calls work, while the calls of other members to them hang.
     firewalled: BTreeSet<Address>,
+    /// Pairs of addresses (caller, callee) whose calls fail at once.
+    refused: BTreeSet<(Address, Address)>,
     up: BTreeMap<Address, ReachableNode>,
     trace: Trace,
     /// Leader of each term, according to messages.
@@ -84,6 +87,9 @@ pub(crate) struct NetworkQuality {
 }
 
 impl NetworkQuality {
+    /// Each message arrives once, in the next step.
+    pub(crate) const RELIABLE: NetworkQuality =
+        NetworkQuality { delay: 1000, late: u64::MAX, lost: u64::MAX, duplicated: u64::MAX };
     pub(crate) const GOOD: NetworkQuality =
         NetworkQuality { delay: 3000, late: 500, lost: 20_000, duplicated: 500 };
     pub(crate) const POOR: NetworkQuality =
@@ -114,6 +120,7 @@ impl Network {
             distance: 0,
             cut: BTreeSet::new(),
             firewalled: BTreeSet::new(),
+            refused: BTreeSet::new(),
             up: BTreeMap::new(),
             trace,
             leaders: BTreeMap::new(),
@@ -178,7 +185,6 @@ impl Network {
         self.0.lock().quality = quality;
     }
 
-    #[cfg(test)]
     pub(crate) fn set_distance(&self, distance: u64) {
         self.0.lock().distance = distance;
     }
@@ -193,10 +199,16 @@ impl Network {
         self.0.lock().firewalled.insert(address);
     }
 
+    /// Makes the calls of `from` to `to` fail at once. The responses to the calls of `to` still arrive.
+    pub(crate) fn refuse_calls(&self, from: Address, to: Address) {
+        self.0.lock().refused.insert((from, to));
+    }
+
     pub(crate) fn heal(&self) {
         let mut state = self.0.lock();
         state.cut.clear();
         state.firewalled.clear();
+        state.refused.clear();
     }
 
     pub(crate) fn join(&self, address: Address, up: ReachableNode) {
@@ -283,6 +295,9 @@ impl Network {
         work: impl FnOnce(Node) -> BoxFuture<'static, Result<T, PeerError>> + Send + 'static,
     ) -> Result<T, PeerError> {
         let RequestOptions { from, to, time, kind } = request;
+        if self.0.lock().refused.contains(&(from, to)) {
+            return Err(PeerError::Unreachable("connection refused".to_owned()));
+        }
         if from != CLIENTS && self.0.lock().firewalled.contains(&to) {
             tokio::time::sleep(time.min(Duration::from_micros(LOSS_DELAY))).await;
             return Err(PeerError::TimedOut);

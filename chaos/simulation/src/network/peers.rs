@@ -30,7 +30,7 @@ pub(crate) struct NodeTransport {
 }
 
 /// Peer URL of the member at an address.
-pub(crate) fn url(address: Address) -> String {
+pub fn url(address: Address) -> String {
     format!("http://node-{address}:2380")
 }
 

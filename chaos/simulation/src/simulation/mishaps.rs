@@ -14,16 +14,16 @@
 mod directories;
 mod judge;
 
-use super::script::{Moment, Script};
+use super::processes::Supervisor;
+use super::world::{Moment, World};
 use super::{HOSTS, Outcome, SECOND, Simulation};
 use crate::host::Flags;
 use crate::network::Address;
 use crate::operator::Job;
-use crate::panics;
 use crate::random::Random;
 use judge::Judge;
 use pintle_fakedisk::Disk;
-use pintle_raftstore::executor::{self, Device};
+use pintle_raftstore::executor::Device;
 use std::collections::BTreeMap;
 
 /// Number of mishaps in a seed, unless one of them ends the cluster.
@@ -83,7 +83,7 @@ enum Cluster {
 type Round = Result<Cluster, String>;
 
 struct Mishaps {
-    script: Script,
+    world: World,
     judge: Judge,
     /// The machines of the voters at the beginning of the round.
     members: Vec<Address>,
@@ -95,13 +95,8 @@ struct Mishaps {
 
 /// Simulates the mishaps of a seed. Consecutive seeds begin with each mishap in each size of cluster.
 pub fn simulate_mishaps(seed: u64, prints_trace: bool) -> Outcome {
-    let mut random = Random::new(seed);
-    let _simulated = executor::simulate(random.number());
-    panics::capture();
-
-    let script = Script::new(Simulation::new(random, prints_trace));
     let mut mishaps = Mishaps {
-        script,
+        world: World::for_random_script(seed, prints_trace),
         judge: Judge::default(),
         members: Vec::new(),
         tolerated: 0,
@@ -111,12 +106,14 @@ pub fn simulate_mishaps(seed: u64, prints_trace: bool) -> Outcome {
     let size = (seed % HOSTS as u64) as usize + 1;
     let result = mishaps.run(first, size);
 
-    let mut simulation = mishaps.script.simulation;
+    let simulation = &mut mishaps.world.simulation;
     if let Err(violation) = result {
         let nodes = simulation.describe_nodes();
-        simulation.violations.push(format!("{violation}: {nodes}; exits: {:#?}", simulation.exits));
+        let exits: Vec<_> =
+            simulation.exits.iter().map(|(address, exit)| format!("{address}: {exit}")).collect();
+        simulation.violations.push(format!("{violation}: {nodes}; exits: {exits:#?}"));
     }
-    let revisions = mishaps.script.acknowledged.lock().len() as u64;
+    let revisions = mishaps.world.acknowledged.lock().len() as u64;
     simulation.finish(Outcome { seed, revisions, ..Outcome::default() })
 }
 
@@ -153,7 +150,7 @@ impl Mishaps {
 
     fn write_without_pause(&mut self, time: u64) -> Result<(), String> {
         for _ in 0..time / WRITE_INTERVAL {
-            self.script.begin_write();
+            self.world.begin_write();
             self.observe(WRITE_INTERVAL)?;
         }
         Ok(())
@@ -161,7 +158,7 @@ impl Mishaps {
 
     fn found_cluster(&mut self, size: usize, has_grown: bool) -> Result<(), String> {
         let initial = if has_grown { 1 } else { size };
-        self.simulation().may_exit = true;
+        self.simulation().supervisor = Supervisor::Lenient;
         self.simulation().start_initial_members(initial);
         self.simulation().pending.lock().jobs = (initial..size).map(Job::Add).collect();
         self.await_recovery()
@@ -174,7 +171,7 @@ impl Mishaps {
         let has_chart = self.random().one_in(2);
         for address in self.members.clone() {
             // As the manual says, the flags name all members.
-            let host = &mut self.script.simulation.hosts[address];
+            let host = &mut self.world.simulation.hosts[address];
             host.is_damaged = true;
             host.replaces_lost_member = has_chart;
             if host.flags.members != self.members {
@@ -206,10 +203,10 @@ impl Mishaps {
     fn cut_power(&mut self) -> Round {
         let time = self.random().within(SECOND / 50, SECOND / 5);
         self.write_without_pause(time)?;
-        self.script.begin_write();
+        self.world.begin_write();
         self.observe_up_to(WRITE_INTERVAL)?;
         for address in self.members.clone() {
-            self.script.stop(address, Moment::PowerLoss)?;
+            self.world.end(address, Moment::PowerLoss)?;
         }
 
         let absent = self.victims(self.tolerated);
@@ -350,7 +347,7 @@ impl Mishaps {
         let delay = self.random().choose(&[1, SECOND / 20, SECOND / 2]);
         self.observe_up_to(delay)?;
         for other in self.others(&[first]) {
-            self.simulation().shut_down(other);
+            self.world.kill(other);
         }
         self.observe(3 * SECOND)?;
         self.expect_recovery()
@@ -362,7 +359,7 @@ impl Mishaps {
         if self.tolerated > 0 {
             self.expect_reads_on(&self.others(&[leader]))?;
         }
-        self.simulation().net.heal();
+        self.world.heal();
         self.expect_recovery()
     }
 
@@ -378,6 +375,8 @@ impl Mishaps {
 
         self.stop_all(&self.members.clone())?;
         self.judge.forgive_lost_writes();
+        // Terms and indexes are used twice now. That must only never reach a client.
+        self.world.allow_divergence();
         for (victim, copy) in victims.iter().zip(copies) {
             self.mount(*victim, copy);
         }
@@ -389,16 +388,14 @@ impl Mishaps {
     }
 
     fn restore_over_running(&mut self) -> Round {
-        for up in self.members.iter().filter_map(|address| self.script.simulation.net.up(*address)) {
-            up.runtime.spawn(async move { up.node.snapshot_now().await });
-        }
+        self.world.begin_snapshots();
         self.observe(SECOND / 2)?;
         let backup = self.simulation().backup().ok_or("there is no backup")?;
 
         let mut restored = Vec::new();
         for address in self.members.clone() {
             let (disk, _) =
-                self.simulation().restored_disk(&backup, address, HOSTS, 0).ok_or("no restore")?;
+                self.simulation().restored_disk(&backup, address, HOSTS, 0, None).ok_or("no restore")?;
             directories::copy_over(&disk, self.disk(address));
             restored.push((address, directories::contents(&disk)));
             self.observe_up_to(SECOND)?;
@@ -448,7 +445,7 @@ impl Mishaps {
     }
 
     fn write_some(&mut self) -> Result<(), String> {
-        (0..self.random().within(2, 8)).try_for_each(|_| self.script.write())
+        (0..self.random().within(2, 8)).try_for_each(|_| self.world.write())
     }
 
     /// Gives a stopped member another directory, and returns the one that it had.
@@ -460,7 +457,7 @@ impl Mishaps {
 
     fn stop(&mut self, address: Address) -> Result<(), String> {
         let moment = self.random().choose(&[Moment::Stopped, Moment::Killed]);
-        self.script.stop(address, moment)
+        self.world.end(address, moment)
     }
 
     fn stop_all(&mut self, addresses: &[Address]) -> Result<(), String> {
@@ -470,7 +467,7 @@ impl Mishaps {
     /// Starts those members that are down, unless the operator has retired their machines.
     fn start(&mut self, addresses: &[Address]) {
         for address in addresses {
-            let host = &self.script.simulation.hosts[*address];
+            let host = &self.world.simulation.hosts[*address];
             if host.running.is_none() && !host.flags.members.is_empty() {
                 self.simulation().start(*address);
             }
@@ -478,14 +475,14 @@ impl Mishaps {
     }
 
     fn disk(&self, address: Address) -> &Disk {
-        &self.script.simulation.hosts[address].disk
+        &self.world.simulation.hosts[address].disk
     }
 
     fn simulation(&mut self) -> &mut Simulation {
-        &mut self.script.simulation
+        &mut self.world.simulation
     }
 
     fn random(&mut self) -> &mut Random {
-        &mut self.script.simulation.random
+        &mut self.world.simulation.random
     }
 }

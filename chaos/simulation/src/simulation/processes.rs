@@ -5,16 +5,49 @@ use crate::disk_contents::oversized_record;
 use crate::host::{BATCH_BYTES, Flags, Host, ProcessEvent};
 use crate::network::Address;
 use crate::operator::MachineChange;
-use pintle_raftstore::node::{FatalError, Part, StartError};
+use pintle_raftstore::node::{FatalError, Options, Part, StartError};
 use pintle_raftstore::{log, store};
+use std::fmt;
 
 /// Timeout for a member to stop after its log has failed.
 const STOPS_WITHIN: u64 = 3 * SECOND;
 
+/// What happens when a member exits by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Supervisor {
+    /// That is a violation unless a fault explains it. The member is started again.
+    Strict,
+    /// The member is started again, whatever its reason, because only the data is judged.
+    Lenient,
+    /// The member stays down, and a test asks for the reason.
+    Test,
+}
+
+/// Why a member has exited by itself.
+#[derive(Debug)]
+pub(super) enum Exit {
+    StartFailed(StartError),
+    Ended(FatalError),
+}
+
+impl fmt::Display for Exit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Exit::StartFailed(error) => error.fmt(f),
+            Exit::Ended(error) => error.fmt(f),
+        }
+    }
+}
+
 impl Simulation {
     /// Starts the member of a machine.
     pub(crate) fn start(&mut self, address: Address) {
-        self.hosts[address].start(&self.net, self.random.number(), self.scale);
+        self.start_with(address, self.hosts[address].options(self.scale));
+    }
+
+    /// Like [`start`](Self::start), with these options in place of those of the machine.
+    pub(super) fn start_with(&mut self, address: Address, options: Options) {
+        self.hosts[address].start(&self.net, self.random.number(), options);
     }
 
     /// Kills a member, which is restarted after a random delay.
@@ -82,6 +115,7 @@ impl Simulation {
 
     /// Handles started, failed and stopped members.
     pub(super) fn handle_process_events(&mut self) {
+        let is_strict = self.supervisor == Supervisor::Strict;
         for address in 0..HOSTS {
             match self.hosts[address].take_event(&self.net) {
                 ProcessEvent::None => self.stop_if_frozen(address),
@@ -89,18 +123,13 @@ impl Simulation {
                     self.net.note(format_args!("{address} has started"));
                     self.check_log_repairs(address);
                 }
-                ProcessEvent::StartFailed(error) => {
-                    if self.may_exit {
-                        self.note_exit(address, error.to_string());
-                    } else {
-                        self.handle_failed_start(address, &error);
-                    }
-                }
-                ProcessEvent::Ended(reason) if self.may_exit => {
-                    self.note_exit(address, reason.to_string());
+                ProcessEvent::StartFailed(error) if is_strict => self.handle_failed_start(address, &error),
+                ProcessEvent::StartFailed(error) => self.note_exit(address, Exit::StartFailed(error)),
+                ProcessEvent::Ended(reason) if is_strict => self.handle_stop(address, &reason),
+                ProcessEvent::Ended(reason) => {
                     self.hosts[address].is_restarted = reason.is_repaired_by_restart();
+                    self.note_exit(address, Exit::Ended(reason));
                 }
-                ProcessEvent::Ended(reason) => self.handle_stop(address, &reason),
                 ProcessEvent::Crashed(point) => {
                     self.net.note(format_args!("{address} has reached the crash point {point}"));
                     self.count(point.name());
@@ -117,7 +146,7 @@ impl Simulation {
         let host = &self.hosts[address];
         let advice = host.node().filter(|node| node.is_frozen()).and_then(|node| node.recovery_status());
         if host.is_damaged
-            && !self.may_exit
+            && self.supervisor == Supervisor::Strict
             && advice.is_some_and(|advice| advice.contains("stop this member"))
         {
             self.count("FrozenMembers");
@@ -125,11 +154,15 @@ impl Simulation {
         }
     }
 
-    /// Leaves the member to its supervisor, which starts it again.
-    fn note_exit(&mut self, address: Address, message: String) {
-        self.net.note(format_args!("{address} exits: {message}"));
-        self.exits.insert(address, message);
-        self.crash(address, false);
+    /// Leaves the member to its supervisor.
+    fn note_exit(&mut self, address: Address, exit: Exit) {
+        self.net.note(format_args!("{address} exits: {exit}"));
+        self.exits.insert(address, exit);
+        if self.supervisor == Supervisor::Test {
+            self.shut_down(address);
+        } else {
+            self.crash(address, false);
+        }
     }
 
     /// Kills, power cuts and failed writes must leave a whole directory.

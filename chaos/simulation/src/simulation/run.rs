@@ -4,6 +4,7 @@
 use super::{SECOND, Simulation};
 use crate::checks::{FIRST_REVISION, History, check};
 use crate::clients::{Client, Records};
+use crate::host::clock;
 use crate::observations::Watched;
 use crate::panics;
 use crate::random::Random;
@@ -11,6 +12,7 @@ use crate::watchers::Watcher;
 use parking_lot::Mutex;
 use pintle_raftstore::executor;
 use pintle_storage::{KeyRange, Revision};
+use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::task::JoinSet;
@@ -124,19 +126,20 @@ impl Simulation {
         }
     }
 
-    pub(super) fn finish(mut self, outcome: Outcome) -> Outcome {
+    /// Ends all processes and tasks, and moves the violations into the outcome.
+    pub(super) fn finish(&mut self, outcome: Outcome) -> Outcome {
         let (trace, events) = self.net.trace();
         let millis = self.net.now() / 1000;
 
         for host in &mut self.hosts {
             host.crash(&self.net, None);
         }
-        drop(self.operator);
-        drop(self.clients);
+        self.operator = JoinSet::new();
+        self.clients = clock(0);
         self.net.close();
 
-        let faults = self.counts.into_iter().collect();
-        Outcome { trace, events, violations: self.violations, millis, faults, ..outcome }
+        let faults = take(&mut self.counts).into_iter().collect();
+        Outcome { trace, events, violations: take(&mut self.violations), millis, faults, ..outcome }
     }
 
     /// Starts clients, and watches of all changes after `revision`.

@@ -3,27 +3,24 @@
 //! The verdict follows from the promise, and not from what the members say about themselves: while a majority has whole
 //! directories, the cluster loses nothing and repairs itself. Otherwise it stops, and names the offline procedure.
 
-use super::script::{Moment, Script, knows_clients};
-use super::{SECOND, Simulation};
+use super::world::{Moment, World, knows_clients};
 use crate::agreement::Agreement;
 use crate::damage::{Damage, Target, damage, records};
 use crate::host::{MEMBERS, SCRUB_REST};
 use crate::network::Address;
-use crate::panics;
-use crate::random::Random;
 use bytes::Bytes;
 use pintle_fakedisk::Disk;
-use pintle_raftstore::executor;
 use pintle_raftstore::files::Files;
 use pintle_raftstore::log::{self, FoundLog, WitnessLocation};
 use pintle_raftstore::node::{MemberFile, Part};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Time for the members to elect a leader that lacks a write, while the member that has it is down.
-const TEMPTATION: u64 = 3 * SECOND / 2;
+const TEMPTATION: Duration = Duration::from_millis(1500);
 /// Time until the scrub has seen every place. A pass may just have gone past it.
-const SCRUB_TIME: u64 = 5 * SCRUB_REST / 2;
+const SCRUB_TIME: Duration = Duration::from_micros(5 * SCRUB_REST / 2);
 
 /// Which members there are, and which of them are damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,34 +67,31 @@ pub struct Case {
 }
 
 struct Sweep {
-    script: Script,
+    world: World,
     layout: Layout,
 }
 
 /// Runs the case with this seed. Consecutive seeds go through all kinds of files and of damage.
 pub fn sweep_case(seed: u64, prints_trace: bool) -> Case {
-    let mut random = Random::new(seed);
-    let _simulated = executor::simulate(random.number());
-    panics::capture();
+    let mut world = World::for_random_script(seed, prints_trace);
 
     let target = Target::ALL[(seed % 7) as usize];
     let damage = Damage::ALL[(seed / 7 % 7) as usize];
     let layouts =
         [(Layout::OneOfThree, 7), (Layout::TwoOfThree, 1), (Layout::Single, 1), (Layout::Embedded, 1)];
-    let layout = random.choose_weighted(&layouts);
+    let layout = world.simulation.random.choose_weighted(&layouts);
 
-    let simulation = Simulation::new(random, prints_trace);
-    let mut sweep = Sweep { script: Script::new(simulation), layout };
+    let mut sweep = Sweep { world, layout };
     let verdict = sweep.run(target, damage).unwrap_or_else(|violation| {
         sweep
-            .script
+            .world
             .simulation
             .violations
-            .push(format!("{violation}: {}", sweep.script.simulation.describe_nodes()));
+            .push(format!("{violation}: {}", sweep.world.simulation.describe_nodes()));
         Verdict::Wrong
     });
 
-    let violations = sweep.script.simulation.finish(super::Outcome::default()).violations;
+    let violations = sweep.world.simulation.finish(super::Outcome::default()).violations;
     let verdict = if violations.is_empty() { verdict } else { Verdict::Wrong };
     Case { layout, target, damage, verdict, violations }
 }
@@ -105,8 +99,8 @@ pub fn sweep_case(seed: u64, prints_trace: bool) -> Case {
 impl Sweep {
     fn run(&mut self, target: Target, kind: Damage) -> Result<Verdict, String> {
         self.prepare(target)?;
-        let keys_of_all_members: BTreeSet<Bytes> = self.script.acknowledged.lock().keys().cloned().collect();
-        let moment = self.script.simulation.random.choose(&[
+        let keys_of_all_members: BTreeSet<Bytes> = self.world.acknowledged.lock().keys().cloned().collect();
+        let moment = self.world.simulation.random.choose(&[
             Moment::Running,
             Moment::Stopped,
             Moment::Killed,
@@ -115,17 +109,17 @@ impl Sweep {
         self.inflict(target, kind, moment)?;
 
         if moment == Moment::Running {
-            self.script.run_for(SCRUB_TIME);
+            self.world.advance(SCRUB_TIME);
         }
-        if self.script.await_recovery().is_err() {
+        if self.world.await_recovery().is_err() {
             return self.judge_stop(target, &keys_of_all_members);
         }
-        self.script.write()?;
+        self.world.write()?;
         if looks_interrupted(target, kind, moment) {
-            self.script.simulation.agreement = Agreement::default();
+            self.world.simulation.agreement = Agreement::default();
         }
 
-        let lost = self.script.lost_keys()?;
+        let lost = self.world.lost_keys()?;
         if !lost.is_empty() {
             if !looks_interrupted(target, kind, moment) || lost.len() > 1 {
                 return Err(format!("the acknowledged writes of {lost:?} are lost"));
@@ -135,20 +129,20 @@ impl Sweep {
 
         // A start reads only the header of a snapshot that it does not need.
         if self.check_files().is_err() {
-            self.script.run_for(SCRUB_TIME + SECOND);
+            self.world.advance(SCRUB_TIME + Duration::from_secs(1));
             self.check_files()?;
         }
-        self.script.simulation.check_members();
+        self.world.simulation.check_members();
 
         let has_repairs =
-            self.script.simulation.nodes().any(|node| Part::ALL.iter().any(|part| node.repairs(*part) > 0));
+            self.world.simulation.nodes().any(|node| Part::ALL.iter().any(|part| node.repairs(*part) > 0));
         self.check_all_vote()?;
         Ok(if has_repairs { Verdict::Repaired } else { Verdict::Harmless })
     }
 
     /// Starts the cluster, and fills all its files.
     fn prepare(&mut self, target: Target) -> Result<(), String> {
-        let simulation = &mut self.script.simulation;
+        let simulation = &mut self.world.simulation;
         let has_three = matches!(self.layout, Layout::OneOfThree | Layout::TwoOfThree);
         simulation.hosts[0].shares_values = self.layout == Layout::Embedded;
 
@@ -158,70 +152,62 @@ impl Sweep {
         if !has_three {
             simulation.pending.lock().jobs.clear();
         }
-        self.script.await_recovery()?;
-        self.script.wait_until("the members do not announce themselves", |simulation| {
-            simulation.nodes().all(knows_clients)
+        self.world.await_recovery()?;
+        self.world.wait_until("the members do not announce themselves", |world| {
+            world.simulation.nodes().all(knows_clients)
         })?;
 
-        for _ in 0..self.script.simulation.random.within(4, 16) {
-            self.script.write()?;
+        for _ in 0..self.world.simulation.random.within(4, 16) {
+            self.world.write()?;
         }
-        if target == Target::Snapshot || self.script.simulation.random.one_in(2) {
-            for up in self
-                .script
-                .simulation
-                .running()
-                .into_iter()
-                .filter_map(|address| self.script.simulation.net.up(address))
-            {
-                up.runtime.spawn(async move { up.node.snapshot_now().await });
-            }
-            self.script.run_for(SECOND / 20);
+        if target == Target::Snapshot || self.world.simulation.random.one_in(2) {
+            self.world.begin_snapshots();
+            self.world.advance(Duration::from_millis(50));
         }
-        for _ in 0..self.script.simulation.random.within(1, 8) {
-            self.script.write()?;
+        for _ in 0..self.world.simulation.random.within(1, 8) {
+            self.world.write()?;
         }
-        self.script.run_for(3 * SECOND / 10);
+        self.world.advance(Duration::from_millis(300));
         Ok(())
     }
 
     /// Makes two members the only ones with the last writes, and damages one of them or both. Then the third member
     /// returns before the second one does.
     fn inflict(&mut self, target: Target, kind: Damage, moment: Moment) -> Result<(), String> {
-        let mut members = self.script.simulation.running();
-        let victim = members.remove(self.script.simulation.random.index(members.len()));
-        let holder = self.script.simulation.random.pick(&members).copied();
+        let mut members = self.world.simulation.running();
+        let victim = members.remove(self.world.simulation.random.index(members.len()));
+        let holder = self.world.simulation.random.pick(&members).copied();
         let lagging = members.iter().copied().find(|address| Some(*address) != holder);
 
         if let Some(lagging) = lagging {
-            self.script.simulation.shut_down(lagging);
+            self.world.kill(lagging);
         }
-        for _ in 0..self.script.simulation.random.within(1, 4) {
-            self.script.write()?;
+        for _ in 0..self.world.simulation.random.within(1, 4) {
+            self.world.write()?;
         }
 
         if moment == Moment::PowerLoss {
-            self.script.begin_write();
-            let delay = self.script.simulation.random.below(8);
-            self.script.run_for(delay * SECOND / 1000);
+            self.world.begin_write();
+            let delay = self.world.simulation.random.below(8);
+            self.world.advance(Duration::from_millis(delay));
         }
-        self.script.stop(victim, moment)?;
+        self.world.end(victim, moment)?;
 
         let mut victims = vec![victim];
         if let Some(holder) = holder {
             // A member that is stopped has applied the last writes, and one that is killed may not have.
             let holders_moment =
-                self.script.simulation.random.choose(&[Moment::Stopped, Moment::Killed, Moment::PowerLoss]);
+                self.world.simulation.random.choose(&[Moment::Stopped, Moment::Killed, Moment::PowerLoss]);
             if self.layout == Layout::TwoOfThree {
-                self.script.stop(holder, moment)?;
+                self.world.end(holder, moment)?;
                 victims.push(holder);
             } else {
-                self.script.stop(holder, holders_moment)?;
+                self.world.end(holder, holders_moment)?;
             }
         }
 
         for address in victims.iter().copied() {
-            let simulation = &mut self.script.simulation;
+            let simulation = &mut self.world.simulation;
             let description = damage(&simulation.hosts[address].disk, target, kind, &mut simulation.random);
             simulation.net.note(format_args!("{address} is damaged while {moment:?}: {description:?}"));
             simulation.hosts[address].is_damaged = true;
@@ -239,18 +225,18 @@ impl Sweep {
         }
         // A lost entry would be replaced by another one. The verdict deals with that.
         if looks_interrupted(target, kind, moment) {
-            self.script.simulation.agreement = Agreement::disabled();
-            self.script.simulation.may_refuse = true;
+            self.world.simulation.agreement = Agreement::disabled();
+            self.world.simulation.may_refuse = true;
         } else if self.layout != Layout::OneOfThree {
-            self.script.simulation.agreement = Agreement::default();
-            self.script.simulation.may_refuse = true;
+            self.world.simulation.agreement = Agreement::default();
+            self.world.simulation.may_refuse = true;
         }
 
         self.start_stopped(|address| Some(address) != holder);
         if holder.is_some() {
-            self.script.run_for(TEMPTATION / 2);
-            self.script.begin_write();
-            self.script.run_for(TEMPTATION / 2);
+            self.world.advance(TEMPTATION / 2);
+            self.world.begin_write();
+            self.world.advance(TEMPTATION / 2);
             self.start_stopped(|_| true);
         }
         Ok(())
@@ -258,9 +244,9 @@ impl Sweep {
 
     fn start_stopped(&mut self, is_wanted: impl Fn(Address) -> bool) {
         for address in (0..MEMBERS).filter(|address| is_wanted(*address)) {
-            let host = &self.script.simulation.hosts[address];
+            let host = &self.world.simulation.hosts[address];
             if host.running.is_none() && !host.flags.members.is_empty() {
-                self.script.simulation.start(address);
+                self.world.simulation.start(address);
             }
         }
     }
@@ -278,41 +264,42 @@ impl Sweep {
             return Err("the cluster has stopped although its logs are intact".to_owned());
         }
 
-        let messages = &self.script.simulation.refusals;
+        let messages = &self.world.simulation.refusals;
         if messages.is_empty() || !messages.iter().all(|message| message.contains("pintle ctl accept-loss")) {
             return Err(format!("the cluster has stopped without naming the procedure: {messages:?}"));
         }
 
-        self.script.simulation.accept_loss(if self.layout == Layout::TwoOfThree { MEMBERS } else { 1 })?;
-        self.script.await_recovery().map_err(|_| "the cluster does not go on after the procedure")?;
-        self.script.write()?;
+        self.world.simulation.accept_loss(if self.layout == Layout::TwoOfThree { MEMBERS } else { 1 })?;
+        self.world.await_recovery().map_err(|_| "the cluster does not go on after the procedure")?;
+        self.world.write()?;
 
-        let lost = self.script.lost_keys()?;
+        let lost = self.world.lost_keys()?;
         if self.layout == Layout::TwoOfThree && !lost.is_disjoint(keys_of_all_members) {
             return Err(format!(
                 "the writes of {lost:?} are lost, although the intact member had some of them"
             ));
         }
-        self.script.simulation.check_members();
+        self.world.simulation.check_members();
         Ok(Verdict::Stopped)
     }
 
     fn check_files(&self) -> Result<(), String> {
-        let mut running = self.script.simulation.hosts.iter().filter(|host| host.running.is_some());
+        let mut running = self.world.simulation.hosts.iter().filter(|host| host.running.is_some());
         running.try_for_each(|host| check_files(&host.disk))
     }
 
     /// The other two members must be able to elect a leader.
     fn check_all_vote(&mut self) -> Result<(), String> {
-        self.script.wait_until("a member that has rejoined does not become a voter", |simulation| {
-            let all = [simulation.nodes().map(|node| node.identity().member).collect::<BTreeSet<u64>>()];
-            simulation.nodes().all(|node| node.voter_sets() == all)
+        self.world.wait_until("a member that has rejoined does not become a voter", |world| {
+            let all =
+                [world.simulation.nodes().map(|node| node.identity().member).collect::<BTreeSet<u64>>()];
+            world.simulation.nodes().all(|node| node.voter_sets() == all)
         })?;
-        if let Some(leader) = self.script.simulation.leader()
-            && self.script.simulation.running().len() > 1
+        if let Some(leader) = self.world.simulation.leader()
+            && self.world.simulation.running().len() > 1
         {
-            self.script.simulation.shut_down(leader);
-            self.script.wait_until("a member does not vote", |simulation| simulation.leader().is_some())?;
+            self.world.kill(leader);
+            self.world.wait_until("a member does not vote", |world| world.simulation.leader().is_some())?;
         }
         Ok(())
     }

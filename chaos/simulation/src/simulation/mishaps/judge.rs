@@ -1,10 +1,9 @@
 //! Reads and writes during a mishap, and judges what the members return.
 
 use super::{Cluster, Mishaps, Round, directories};
-use crate::agreement::Agreement;
 use crate::network::Address;
 use crate::simulation::SECOND;
-use crate::simulation::script::knows_clients;
+use crate::simulation::world::knows_clients;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_fakedisk::Disk;
@@ -76,7 +75,7 @@ impl Mishaps {
         let end = self.now() + time;
         while self.now() < end {
             if self.now().is_multiple_of(PROBED_EVERY) {
-                self.script.begin_write();
+                self.world.begin_write();
             }
             self.step()?;
         }
@@ -104,8 +103,8 @@ impl Mishaps {
             self.await_recovery()?;
         }
 
-        self.script.write()?;
-        match self.script.lost_keys()?.first() {
+        self.world.write()?;
+        match self.world.lost_keys()?.first() {
             Some(lost) => Err(format!("the acknowledged write of {lost:?} is lost")),
             None => Ok(Cluster::Serves),
         }
@@ -116,7 +115,7 @@ impl Mishaps {
         self.wait_until("no member can give a backup with all writes", RECOVERY_TIMEOUT, |mishaps| {
             let acknowledged = mishaps.acknowledged_keys();
             let mut responses =
-                mishaps.script.simulation.nodes().flat_map(|node| node.store().range(&all_keys()));
+                mishaps.world.simulation.nodes().flat_map(|node| node.store().range(&all_keys()));
             responses.any(|response| keys(&response).is_superset(&acknowledged))
         })
     }
@@ -134,7 +133,7 @@ impl Mishaps {
     pub(super) fn await_recovery(&mut self) -> Result<(), String> {
         self.wait_until("the cluster does not recover", RECOVERY_TIMEOUT, |mishaps| {
             mishaps.follow_messages();
-            let simulation = &mishaps.script.simulation;
+            let simulation = &mishaps.world.simulation;
             let voters = [simulation.nodes().map(|node| node.identity().member).collect::<BTreeSet<u64>>()];
             simulation.is_settled()
                 && simulation.nodes().all(|node| node.voter_sets() == voters && knows_clients(node))
@@ -143,7 +142,8 @@ impl Mishaps {
 
     /// The operator does what the members say, if their directories can't return.
     fn follow_messages(&mut self) {
-        for (address, message) in self.simulation().exits.clone() {
+        let exits = self.simulation().exits.iter().map(|(address, exit)| (*address, exit.to_string()));
+        for (address, message) in exits.collect::<Vec<_>>() {
             if message.contains("was removed from the cluster") || message.contains("move all its files away")
             {
                 self.simulation().count("RemovedDirectories");
@@ -157,7 +157,7 @@ impl Mishaps {
         }
 
         for address in self.simulation().running() {
-            let status = self.script.simulation.hosts[address].node().and_then(Node::recovery_status);
+            let status = self.world.simulation.hosts[address].node().and_then(Node::recovery_status);
             if status.is_some_and(|status| status.contains("stop this member instead"))
                 && self.simulation().leader().is_some()
             {
@@ -168,7 +168,7 @@ impl Mishaps {
     }
 
     fn restart_with(&mut self, address: Address, disk: Disk) {
-        self.simulation().shut_down(address);
+        self.world.kill(address);
         self.mount(address, disk);
         self.start(&[address]);
     }
@@ -190,12 +190,7 @@ impl Mishaps {
     }
 
     fn step(&mut self) -> Result<(), String> {
-        if self.judge.keys_by_revision.is_some() {
-            // Terms and indexes are used twice now. That must only never reach a client.
-            self.simulation().agreement = Agreement::disabled();
-            self.simulation().net.forget_leaders();
-        }
-        self.simulation().step();
+        self.world.step();
 
         if self.now().is_multiple_of(PROBED_EVERY) {
             let violation = self.judge.check_reads().and(self.check_directories()).err();
@@ -206,7 +201,7 @@ impl Mishaps {
     }
 
     fn begin_reads(&self) {
-        let simulation = &self.script.simulation;
+        let simulation = &self.world.simulation;
         for address in simulation.running() {
             let Some(up) = simulation.net.up(address) else { continue };
             let expected = self.acknowledged_keys();
@@ -222,7 +217,7 @@ impl Mishaps {
     /// Checks that no member ID votes from two directories.
     fn check_directories(&mut self) -> Result<(), String> {
         let now = self.now().to_string();
-        for host in &self.script.simulation.hosts {
+        for host in &self.world.simulation.hosts {
             let Some(node) = host.node().filter(|node| node.is_in_raft()) else { continue };
             let member = node.identity().member;
             // A member needs a moment to notice that its directory is gone.
@@ -244,11 +239,11 @@ impl Mishaps {
     }
 
     fn acknowledged_keys(&self) -> BTreeSet<Bytes> {
-        self.script.acknowledged.lock().keys().cloned().collect()
+        self.world.acknowledged.lock().keys().cloned().collect()
     }
 
     fn now(&self) -> u64 {
-        self.script.simulation.net.now()
+        self.world.simulation.net.now()
     }
 }
 

@@ -1,0 +1,7 @@
+//! Scripted clusters on virtual time. Each test has a `World` of its own, and needs no process, socket or real clock.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+mod disk_stalls;
+mod failover;
+mod late_responses;
+mod membership;
