@@ -1,6 +1,7 @@
 //! What a follower learns from the messages of its leader: whether it is still in contact, and how far it is
 //! behind. Raft still regards the last leader as such when the connection to it is lost.
 
+use crate::log::EntryId;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,11 +32,17 @@ pub(super) struct LeaderContact {
 #[derive(Clone, Copy, Debug)]
 struct Contact {
     last_message: Instant,
-    /// A commit index of the leader. It is replaced when it is applied here. `None` until a leader has announced one.
-    target: Option<u64>,
+    /// A commit of a leader. It is replaced when it is applied here. `None` until a leader has announced one.
+    target: Option<EntryId>,
     target_set: Instant,
     /// When contact was regained; `None` once a target was reached within an election timeout.
     returned: Option<Instant>,
+}
+
+impl Contact {
+    fn is_reached(&self, applied: u64) -> bool {
+        self.target.is_none_or(|target| applied >= target.index)
+    }
 }
 
 impl LeaderContact {
@@ -50,7 +57,7 @@ impl LeaderContact {
 
     /// Records a message with the leader's commit index, which arrives when this member is at `applied`. A new leader has
     /// none yet, which says nothing about the lag.
-    pub(super) fn note(&self, committed: Option<u64>, applied: u64) {
+    pub(super) fn note(&self, committed: Option<EntryId>, applied: u64) {
         let now = Instant::now();
         let mut slot = self.contact.lock();
         let Some(contact) = slot.as_mut().filter(|contact| now - contact.last_message < self.timeout())
@@ -62,12 +69,16 @@ impl LeaderContact {
         };
 
         contact.last_message = now;
+        let Some(committed) = committed else { return };
+        // A later leader commits beyond the target, unless a majority has lost that entry.
+        contact.target.take_if(|target| committed.term > target.term && committed.index <= target.index);
+
         // The target stays until it is applied, so its age is the delay of this member.
-        if committed.is_some() && Some(applied) >= contact.target {
+        if contact.is_reached(applied) {
             if contact.target.is_some() && now - contact.target_set < self.election_timeout {
                 contact.returned = None;
             }
-            contact.target = committed;
+            contact.target = Some(committed);
             contact.target_set = now;
         }
     }
@@ -85,7 +96,7 @@ impl LeaderContact {
     /// Lag of this member at `applied`.
     pub(super) fn lag(&self, applied: u64) -> Lag {
         let Some(contact) = *self.contact.lock() else { return Lag::None };
-        if Some(applied) >= contact.target {
+        if contact.is_reached(applied) {
             return Lag::None;
         }
 
@@ -104,22 +115,26 @@ mod tests {
 
     const ELECTION: Duration = Duration::from_secs(1);
 
+    fn entry(index: u64) -> EntryId {
+        EntryId { term: 1, index }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_returning_member_is_behind_until_it_keeps_up_with_the_leader() {
         let contact = LeaderContact::new(ELECTION);
         assert!(!contact.is_recent());
-        contact.note(Some(1000), 10);
+        contact.note(Some(entry(1000)), 10);
         assert_eq!(contact.lag(10), Lag::Returning);
 
         advance(ELECTION).await;
-        contact.note(Some(1500), 500);
+        contact.note(Some(entry(1500)), 500);
         assert_eq!(contact.lag(500), Lag::Behind);
 
         advance(ELECTION).await;
-        contact.note(Some(2000), 1000);
+        contact.note(Some(entry(2000)), 1000);
         assert_eq!(contact.lag(1000), Lag::Behind, "the leader has moved on");
 
-        contact.note(Some(2010), 2000);
+        contact.note(Some(entry(2010)), 2000);
         assert_eq!(contact.lag(2000), Lag::None);
     }
 
@@ -128,7 +143,7 @@ mod tests {
         let contact = LeaderContact::new(ELECTION);
         contact.note(None, 10);
         contact.note(None, 10);
-        contact.note(Some(1000), 10);
+        contact.note(Some(entry(1000)), 10);
 
         advance(ELECTION).await;
         assert_eq!(contact.lag(500), Lag::Behind);
@@ -137,10 +152,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_member_that_stops_applying_falls_behind() {
         let contact = LeaderContact::new(ELECTION);
-        contact.note(Some(10), 10);
+        contact.note(Some(entry(10)), 10);
 
         for _ in 0..APPLY_DELAY_MAX.as_secs() {
-            contact.note(Some(20), 10);
+            contact.note(Some(entry(20)), 10);
             assert_eq!(contact.lag(10), Lag::None);
             advance(ELECTION).await;
         }

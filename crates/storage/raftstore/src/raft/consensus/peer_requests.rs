@@ -130,7 +130,7 @@ impl Consensus {
         let request = request.map_err(AppendRejection::Failed)?;
         self.check_terms_of_leader(&request).map_err(AppendRejection::Failed)?;
 
-        let committed = request.committed.map(|id| id.index);
+        let committed = request.committed.map(|id| EntryId { term: id.term, index: id.index });
         let applied = *self.applied.borrow();
         // Before the other checks: a request that is rejected still shows that the leader is alive.
         self.leader_contact.note(committed, applied);
