@@ -4,11 +4,13 @@
 use super::{SECOND, Simulation};
 use crate::checks::{FIRST_REVISION, Revisions, check};
 use crate::clients::{Client, KEYS, OPERATIONS, Records, probe};
+use crate::host::clock;
 use crate::panics;
 use crate::random::Random;
 use crate::users::ChangingUser;
 use crate::watchers::{Watcher, watches};
 use pintle_raftstore::executor;
+use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::task::JoinSet;
@@ -122,19 +124,20 @@ impl Simulation {
         }
     }
 
-    pub(super) fn finish(mut self, outcome: Outcome) -> Outcome {
+    /// Ends all processes and tasks, and moves the violations into the outcome.
+    pub(super) fn finish(&mut self, outcome: Outcome) -> Outcome {
         let (trace, events) = self.net.trace();
         let millis = self.net.now() / 1000;
 
         for host in &mut self.hosts {
             host.crash(&self.net, None);
         }
-        drop(self.operator);
-        drop(self.clients);
+        self.operator = JoinSet::new();
+        self.clients = clock(0);
         self.net.close();
 
-        let faults = self.counts.into_iter().collect();
-        Outcome { trace, events, violations: self.violations, millis, faults, ..outcome }
+        let faults = take(&mut self.counts).into_iter().collect();
+        Outcome { trace, events, violations: take(&mut self.violations), millis, faults, ..outcome }
     }
 
     /// Starts clients, and watches of all changes after `revision`.
