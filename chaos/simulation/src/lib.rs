@@ -13,6 +13,7 @@
 //! linearizable read that asks no quorum. These errors need other tests:
 //! - Chaos tests find an unchecked loss of quorum (`reconfigure`), a second bootstrap (`unmount`), and an
 //!   outdated peer URL (`move`).
+//! - `tests/scripted` finds an unchecked loss of quorum and a second bootstrap, too.
 //! - `crates/storage/raftstore/tests` finds a log whose end is not written again when it is opened, a snapshot that
 //!   counts before it is installed, and a full disk that is mistaken for a damaged state.
 

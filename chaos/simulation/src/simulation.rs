@@ -156,13 +156,19 @@ impl Simulation {
         for host in &mut self.hosts {
             host.work(STEP, &mut self.active.crash_points);
         }
-        self.clients.block_on(async { tokio::time::sleep(Duration::from_micros(STEP)).await });
+        // Most scripted clusters have neither clients nor an operator, and an idle runtime costs as much as a member.
+        if self.clients.metrics().num_alive_tasks() > 0 {
+            self.clients.block_on(async { tokio::time::sleep(Duration::from_micros(STEP)).await });
+        }
 
         self.handle_process_events();
-        self.change_machines();
-        self.follow_data_loss();
-        self.restart_due_nodes();
-        self.measure_health();
+        // A test does these things itself.
+        if self.supervisor != Supervisor::Test {
+            self.change_machines();
+            self.follow_data_loss();
+            self.restart_due_nodes();
+            self.measure_health();
+        }
 
         for address in 0..HOSTS {
             self.check_node(address, now.is_multiple_of(HASHED_EVERY * self.scale));

@@ -110,7 +110,11 @@ impl WorldBuilder {
         world.simulation.net.set_quality(NetworkQuality::RELIABLE);
         set_time(0);
 
-        let flags = Flags::initial((0..self.members).collect());
+        let mut flags = Flags::initial((0..self.members).collect());
+        if !self.backups.is_empty() {
+            // Restored members need other IDs than those of the backups.
+            flags.token = "restored".to_owned();
+        }
         for host in &mut world.simulation.hosts {
             host.announces = self.announces;
             host.flags = flags.clone();
