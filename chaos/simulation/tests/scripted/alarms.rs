@@ -171,7 +171,8 @@ fn identical_members_raise_no_alarm() {
         .options(move |options| options.resource_limits.corrupt_check_interval = interval)
         .start();
 
-    for number in 0..200 {
+    let writes = if pintle_skip::is_long_run() { 200 } else { 100 };
+    for number in 0..writes {
         world.put(number % 3, &format!("key-{}", number % 7), number.to_string()).unwrap();
         if number % 50 == 49 {
             let revision = world.node(0).revision().cast_signed() - 5;

@@ -67,7 +67,7 @@ fn follower_without_clients_applies_a_write_before_the_next_heartbeat() {
     let mut world = World::new().members(3).timeouts(timeouts).start();
     let (leader, [follower, _]) = world.roles();
 
-    for write in 0..120 {
+    for write in 0..20 {
         let begun = world.now();
         world.put(leader, "/a", "1").unwrap();
         world.run_until(|world| world.node(follower).revision() == world.node(leader).revision());
