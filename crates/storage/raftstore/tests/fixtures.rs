@@ -17,10 +17,10 @@ use std::time::Duration;
 /// Time limit for a step that only a very busy machine delays.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Timeouts for quick elections. The heartbeat interval is also the timeout of a heartbeat: with a shorter
-/// one, a busy machine spends its time on heartbeats that come too late.
-pub(crate) const QUICK: RaftTimeouts =
-    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(750) };
+/// Timeouts with which a leader stays on a busy machine. A longer election timeout would delay the first election, and
+/// raise the minimum TTL above the four seconds of the suite's leases.
+const STABLE: RaftTimeouts =
+    RaftTimeouts { heartbeat: Duration::from_millis(500), election: Duration::from_millis(2500) };
 
 /// Options of the member at `index` in a new cluster. Each member is named by its index.
 pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> Options {
@@ -34,10 +34,11 @@ pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> O
         members: members.collect(),
         existing: false,
         token: "test".to_owned(),
-        timeouts: QUICK,
+        timeouts: STABLE,
         limits: pintle_storage::Limits::default(),
         resource_limits: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
-        is_disposable: false,
+        // So a member that begins alone does not wait for 1.5 election timeouts.
+        is_disposable: true,
         replaces_lost_member: true,
         is_restarted: false,
         since_epoch: || Duration::from_secs(1_000_000_000),
@@ -46,13 +47,8 @@ pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> O
 
 /// Like [`options`], for a cluster of `size` members that are connected without a network.
 pub(crate) fn in_process_options(directory: &Path, index: usize, size: usize) -> Options {
-    let timeouts = if size == 1 {
-        RaftTimeouts { heartbeat: Duration::from_millis(50), election: Duration::from_millis(500) }
-    } else {
-        // A leader stays on a busy machine, where the heartbeat interval is also the timeout of each heartbeat. A
-        // new one is elected within the seven seconds after which a write times out.
-        RaftTimeouts { heartbeat: Duration::from_millis(300), election: Duration::from_millis(1500) }
-    };
+    // A sole voter can't lose an election, and short timeouts let it notice a stalled disk early.
+    let timeouts = if size == 1 { RaftTimeouts::default() } else { STABLE };
 
     let peer_urls: Vec<String> = (0..size).map(|index| format!("http://member-{index}:2380")).collect();
     let resource_limits = ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() };
@@ -119,11 +115,6 @@ pub(crate) async fn snapshot(node: &Node) {
     let applied = node.progress().applied;
     node.snapshot_now().await.unwrap();
     eventually!(node.progress().snapshot >= applied).await;
-}
-
-/// Waits until a member stops because of an error, and returns the error.
-pub(crate) async fn failure(node: &Node) -> String {
-    tokio::time::timeout(TIMEOUT, node.failure()).await.expect("the member stops").to_string()
 }
 
 /// Storage for the suite. `guard` is what it needs to run, such as its members or its directory.

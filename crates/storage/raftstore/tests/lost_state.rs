@@ -1,7 +1,7 @@
-//! Members whose disks have lost data: they recover everything that they acknowledged, rejoin their cluster,
-//! or fail to start and name the damaged file.
+//! A single member whose disk has lost data: it recovers everything that it acknowledged, or fails to start and names
+//! the damaged file.
 
-use crate::fixtures::{in_process_options, put, snapshot, wait_until_voting};
+use crate::fixtures::{in_process_options, put, snapshot};
 use pintle_fakedisk::Disk;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::Files;
@@ -20,13 +20,8 @@ fn damage_snapshot(disk: &Disk, name: &str) {
     disk.snapshots.flip(name, disk.snapshots.bytes(name).len() / 2);
 }
 
-async fn start(
-    disk: &Disk,
-    index: usize,
-    members: usize,
-    transport: &InProcessTransport,
-) -> Result<Node, StartError> {
-    let options = in_process_options(Path::new(""), index, members);
+async fn start(disk: &Disk, transport: &InProcessTransport) -> Result<Node, StartError> {
+    let options = in_process_options(Path::new(""), 0, 1);
     let node = Node::start_at(Arc::new(disk.clone()), options, transport).await?;
     transport.join(node.clone());
     Ok(node)
@@ -36,7 +31,7 @@ async fn start(
 async fn start_single() -> (Disk, InProcessTransport, Node) {
     let disk = Disk::default();
     let transport = InProcessTransport::default();
-    let node = start(&disk, 0, 1, &transport).await.unwrap();
+    let node = start(&disk, &transport).await.unwrap();
     eventually!(node.leadership().is_leader).await;
     (disk, transport, node)
 }
@@ -66,7 +61,7 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
     let names = snapshot_names(&disk);
     damage_snapshot(&disk, &names[1]);
     let without_state = Disk { volume: MemoryVolume::new(), ..disk.clone() };
-    let node = start(&without_state, 0, 1, &transport).await.unwrap();
+    let node = start(&without_state, &transport).await.unwrap();
     eventually!(node.revision() == revision).await;
     assert_eq!(node.hash_kv(0).unwrap(), hash);
     assert_eq!(snapshot_names(&disk), names[..1], "damaged snapshots do not count");
@@ -75,57 +70,10 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
 
     damage_snapshot(&disk, &names[0]);
     let nothing = Disk { volume: MemoryVolume::new(), ..disk.clone() };
-    let error = start(&nothing, 0, 1, &transport).await.unwrap_err().to_string();
+    let error = start(&nothing, &transport).await.unwrap_err().to_string();
     for word in [names[0].as_str(), "is damaged at byte", "restore a backup"] {
         assert!(error.contains(word), "{word} is missing in: {error}");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_member_with_a_damaged_installed_snapshot_rejoins() {
-    let transport = InProcessTransport::default();
-    let disks: Vec<Disk> = (0..3).map(|_| Disk::default()).collect();
-    let mut nodes = Vec::new();
-    for (index, disk) in disks.iter().enumerate() {
-        nodes.push(start(disk, index, 3, &transport).await.unwrap());
-    }
-    for node in &nodes {
-        wait_until_voting(node).await;
-    }
-
-    eventually!(nodes.iter().any(|node| node.leadership().is_leader)).await;
-    put_keys(&nodes[0], 5).await;
-    let leader = nodes.iter().position(|node| node.leadership().is_leader).unwrap();
-    let victim = (leader + 1) % 3;
-    snapshot(&nodes[victim]).await;
-    let ids: Vec<u64> = nodes.iter().map(|node| node.identity().member).collect();
-    let before = disks[victim].volume.after_crash(None);
-
-    // While it is down, the others purge the log entries that it would need.
-    for other in (0..3).filter(|other| *other != victim) {
-        transport.cut(ids[victim], ids[other]);
-    }
-    for _ in 0..3 {
-        put_keys(&nodes[leader], 20).await;
-        snapshot(&nodes[leader]).await;
-    }
-    eventually!(nodes[leader].progress().purged > nodes[victim].progress().last).await;
-
-    transport.heal();
-    eventually!(nodes[victim].progress().purged > 0 && nodes[victim].revision() == nodes[leader].revision())
-        .await;
-
-    let hash = nodes[leader].hash_kv(0).unwrap();
-    nodes[victim].stop().await;
-    transport.leave(ids[victim]);
-    let names = snapshot_names(&disks[victim]);
-    damage_snapshot(&disks[victim], names.last().unwrap());
-
-    // Its state database is the one from before the snapshot was installed: like sled, it guarantees no durability.
-    let lost = Disk { volume: before, ..disks[victim].clone() };
-    let node = eventually!(start(&lost, victim, 3, &transport).await).await;
-    assert_ne!(node.identity().member, ids[victim]);
-    eventually!(node.hash_kv(0).is_ok_and(|found| found == hash)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -167,11 +115,11 @@ async fn a_state_ahead_of_its_log_is_accepted_only_from_an_earlier_release() {
     transport.leave(node.identity().member);
 
     let lost = Disk { log: shorter.log, root: shorter.root, ..disk.clone() };
-    let error = start(&lost, 0, 1, &transport).await.unwrap_err().to_string();
+    let error = start(&lost, &transport).await.unwrap_err().to_string();
     assert!(error.contains("which its log lacks"), "{error}");
 
     downgrade_member_file(&lost);
-    let node = start(&lost, 0, 1, &transport).await.unwrap();
+    let node = start(&lost, &transport).await.unwrap();
     assert_eq!(node.revision(), revision);
     let progress = node.progress();
     assert!(progress.snapshot >= applied && progress.snapshot >= progress.purged, "{progress:?}");
@@ -214,7 +162,7 @@ async fn a_single_member_without_its_log_does_not_start() {
         without(true, true, true, true),
     ];
     for (index, lost) in cases.iter().enumerate() {
-        match start(lost, 0, 1, &transport).await {
+        match start(lost, &transport).await {
             Err(StartError::Refused(FatalError::NotWhole(why)))
                 if why.contains("log/ is empty or missing") => {}
             other => panic!("case {index}: {other:?}"),
@@ -223,6 +171,6 @@ async fn a_single_member_without_its_log_does_not_start() {
     }
 
     // It starts when the log's disk is mounted again.
-    let node = start(&without(false, false, false, true), 0, 1, &transport).await.unwrap();
+    let node = start(&without(false, false, false, true), &transport).await.unwrap();
     eventually!(node.revision() == revision).await;
 }

@@ -8,7 +8,6 @@ mod log;
 mod lost_state;
 #[cfg(target_os = "linux")]
 mod page_cache;
-mod partitions;
 mod repairs;
 mod served;
 mod store;

@@ -82,7 +82,7 @@ fn put(key: String, lease: i64) -> Request {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_have_the_results_of_unary_calls() {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     let mut connection = Connection::open(&members).await;
     assert!(matches!(connection.unary(put("k".to_owned(), 0)).await, Response::Txn(_)));
 
@@ -112,7 +112,7 @@ async fn calls_have_the_results_of_unary_calls() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_unknown_call_fails_alone_and_an_oversized_one_ends_the_stream() {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     let mut connection = Connection::open(&members).await;
 
     let mut responses =
@@ -131,7 +131,7 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
     const VALUE_BYTES: usize = 256 << 10;
     const CALLS: usize = 256;
 
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     members.node(0).put(fixtures::put("k", vec![0; VALUE_BYTES])).await.unwrap();
 
     let budget = Arc::new(MemoryBudget::default());
@@ -156,7 +156,7 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_stops_responds_to_every_call_that_it_has_started() {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     let mut connection = Connection::open(&members).await;
     let calls =
         (0..2000).map(|id| CallRequest { id, request: Some(put(id.to_string(), 0)), ..Default::default() });

@@ -17,15 +17,15 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// A running member. Dropping it stops the member abruptly, like a kill.
-pub(crate) struct Running {
-    pub(crate) node: Node,
+struct Running {
+    node: Node,
     serving: JoinSet<()>,
     closing: CancellationToken,
 }
 
 /// Members of a cluster. The entry of a stopped member is `None`.
 pub(crate) struct Members {
-    pub(crate) running: Vec<Option<Running>>,
+    running: Vec<Option<Running>>,
     peer_urls: Vec<String>,
     client_urls: Vec<String>,
     directory: TempDir,
@@ -36,10 +36,8 @@ pub(crate) struct Members {
 #[derive(Default)]
 pub(crate) struct Setup {
     pub(crate) tls: Option<Tls>,
-    /// By default [`STABLE`] for a cluster that starts with several members, and `QUICK` otherwise.
+    /// By default those of [`options`].
     pub(crate) timeouts: Option<RaftTimeouts>,
-    pub(crate) corrupt_check_interval: Option<Duration>,
-    pub(crate) lease_checkpoint_interval: Option<Duration>,
 }
 
 /// TLS files for all sockets of the members, and the authority that they trust.
@@ -47,15 +45,6 @@ pub(crate) struct Tls {
     pub(crate) pki: Pki,
     pub(crate) members: AllowedClients,
 }
-
-/// Timeouts with which a leader stays on a busy machine. A longer election timeout would raise the minimum
-/// TTL above the four seconds of the suite's leases.
-pub(crate) const STABLE: RaftTimeouts =
-    RaftTimeouts { heartbeat: Duration::from_millis(500), election: Duration::from_millis(2500) };
-
-/// Timeouts for a member that stays alone. It can't lose an election, and starts after 1.5 election timeouts.
-const SINGLE: RaftTimeouts =
-    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(200) };
 
 impl Members {
     /// Starts a new cluster and waits until it has a leader.
@@ -68,27 +57,18 @@ impl Members {
         Members::start_as(count, Setup::default(), prepare).await
     }
 
-    /// Starts a member to which no other is added.
-    pub(crate) async fn start_single() -> Members {
-        Members::start_as(1, Setup { timeouts: Some(SINGLE), ..Setup::default() }, |_, _| {}).await
-    }
-
     /// Like [`start`](Self::start), with TLS.
     pub(crate) async fn start_with_tls(count: usize, tls: Tls) -> Members {
-        let setup = Setup { tls: Some(tls), timeouts: Some(STABLE), ..Setup::default() };
+        let setup = Setup { tls: Some(tls), timeouts: None };
         Members::start_as(count, setup, |_, _| {}).await
     }
 
     /// Like [`start`](Self::start), with all options.
     pub(crate) async fn start_as(
         count: usize,
-        mut setup: Setup,
+        setup: Setup,
         prepare: impl FnOnce(&[String], &Path),
     ) -> Members {
-        if count > 1 {
-            setup.timeouts.get_or_insert(STABLE);
-        }
-
         let scheme = if setup.tls.is_some() { "https" } else { "http" };
         // Bind the sockets first: member IDs depend on the URLs.
         let peers = sockets(count, scheme).await;
@@ -146,12 +126,6 @@ impl Members {
         }
     }
 
-    /// Stops a member, and removes its data directory.
-    pub(crate) async fn wipe(&mut self, index: usize) {
-        self.stop(index).await;
-        std::fs::remove_dir_all(self.path(index)).unwrap();
-    }
-
     /// Restarts a stopped member with the same URLs.
     pub(crate) async fn restart(&mut self, index: usize) {
         self.restart_with(index, |_| {}).await;
@@ -181,21 +155,6 @@ impl Members {
             self.restart(index).await;
         }
         eventually!(self.node(index).is_voter() && self.node(index).voter_sets().len() == 1).await;
-    }
-
-    /// Waits until a member says that it waits, with these words.
-    pub(crate) async fn await_advice(&self, index: usize, words: &str) {
-        let status = || self.node(index).recovery_status().unwrap_or_default();
-        eventually!(if status().contains(words) { Ok(()) } else { Err(status()) }).await;
-        assert!(!self.node(index).is_in_raft());
-    }
-
-    /// Restarts a stopped member with a new peer URL.
-    pub(crate) async fn restart_at(&mut self, index: usize, peer: Listener) {
-        self.peer_urls[index] = peer.url.clone();
-        let client = Listener::bind(&self.client_urls[index]).await.unwrap();
-        let member = self.run(index, peer, client).await;
-        self.running[index] = Some(member);
     }
 
     pub(crate) fn peer_urls(&self) -> &[String] {
@@ -235,11 +194,6 @@ impl Members {
 
     /// Makes a member publish its name and its client URL, and with them the cluster version that it supports.
     pub(crate) async fn announce(&self, index: usize) {
-        self.node(index).announce(&index.to_string(), vec![self.client_urls[index].clone()]).await.unwrap();
-    }
-
-    /// Like [`announce`](Self::announce), and again if an election fails it.
-    pub(crate) async fn announce_until_done(&self, index: usize) {
         let urls = vec![self.client_urls[index].clone()];
         eventually!(self.node(index).announce(&index.to_string(), urls.clone()).await).await;
     }
@@ -271,10 +225,7 @@ impl Members {
         };
 
         options.timeouts = self.setup.timeouts.unwrap_or(options.timeouts);
-        options.resource_limits.corrupt_check_interval = self.setup.corrupt_check_interval;
-        if let Some(interval) = self.setup.lease_checkpoint_interval {
-            options.resource_limits.lease_checkpoint_interval = interval;
-        }
+        options.resource_limits.corrupt_check_interval = None;
 
         let transport = GrpcTransport::new(peer_tls).unwrap();
         let node = start_until_admitted(options, &transport).await;

@@ -1,31 +1,21 @@
 //! Runs the common storage test suite over etcd's API, on one member and on three that communicate over gRPC, and tests
-//! clusters.
+//! what else needs sockets or real files. Elections, partitions and changes of members are in `chaos/simulation/tests/scripted`.
 
-mod alarms;
 mod auth;
 mod backups;
-mod bootstrap;
 mod call_stream;
 mod cluster;
-mod data_loss;
 mod disk_space;
 mod disk_stall;
-mod followers;
-mod integrity;
-mod joining;
-mod leases;
 mod members;
 mod peer_access;
 mod pki;
 mod range_streams;
-mod reconfigure;
 mod requests;
 mod restore_recipes;
-mod reused_terms;
 mod snapshots;
 mod starting;
 mod tls;
-mod versions;
 mod watch_streams;
 
 use crate::fixtures::suite_subject;
@@ -35,7 +25,7 @@ use pintle_storage_suite::{Subject, run};
 use std::sync::Arc;
 
 async fn served(count: usize) -> Arc<dyn Subject> {
-    let members = if count == 1 { Members::start_single().await } else { Members::start(count).await };
+    let members = Members::start(count).await;
     let storage = Arc::new(Etcd::new(Options::new(members.client_urls())).unwrap());
     suite_subject(storage, members)
 }

@@ -2,6 +2,8 @@
 
 use super::members::{Members, Tls};
 use super::pki::Pki;
+use crate::fixtures::TIMEOUT;
+use pintle_raftstore::node::FatalError;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::raft::{Member, Peer, PeerError, Rejection, Transport};
 use pintle_raftstore::serve::AllowedClients;
@@ -105,4 +107,15 @@ async fn an_update_that_names_no_part_of_the_member_is_rejected() {
     assert!(matches!(result, Err(PeerError::Rejected(Rejection::Invalid(_)))), "{result:?}");
     let known = members.node(leader).members(true).await.unwrap();
     assert!(known.iter().all(|known| known.member.name != "renamed"), "{known:?}");
+}
+
+/// Only the members of a cluster that it was in before it lost its data can know a founder that has added nobody.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_founder_stops_when_an_unknown_member_names_its_cluster() {
+    let members = Members::start(1).await;
+
+    connect(&members, 0xabc, 0).members().await.unwrap_err();
+
+    let failure = tokio::time::timeout(TIMEOUT, members.node(0).failure()).await.unwrap();
+    assert_eq!(failure, FatalError::SecondCluster { member: members.id(0) });
 }

@@ -19,7 +19,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 
 /// Starts a member with the keys `k0` to `k7`, of which three fit into a chunk.
 async fn start() -> Members {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     // Not in key order, which a stream must restore.
     for number in (0..8_u8).rev() {
         members.node(0).put(put(&format!("k{number}"), vec![number; 300_000])).await.unwrap();
@@ -97,7 +97,7 @@ async fn chunks_merge_into_the_response_of_range() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_single_value_exceeds_the_size_of_a_chunk() {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     let node = members.node(0);
     for (key, length) in [("a", 1), ("b", CHUNK_BYTES + 1), ("c", 1), ("d", 1)] {
         node.put(put(key, vec![0_u8; length])).await.unwrap();
@@ -112,7 +112,7 @@ async fn only_a_single_value_exceeds_the_size_of_a_chunk() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_without_values_fill_chunks_too() {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     let node = members.node(0);
     for first in (0..1200).step_by(100) {
         let puts = (first..first + 100).map(|number| put(&format!("{number:01000}"), ""));
@@ -168,7 +168,7 @@ async fn a_compaction_does_not_wait_for_a_stream_and_ends_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn errors_have_the_codes_and_texts_of_etcd() {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     members.node(0).put(put("key", "value")).await.unwrap();
     members.node(0).compact(CompactionRequest { revision: 2, physical: false }).await.unwrap();
     let mut client = connect(&members, 0).await;

@@ -17,7 +17,7 @@ struct Machine(TempDir);
 
 impl Machine {
     async fn new() -> Machine {
-        let members = Members::start_single().await;
+        let members = Members::start(1).await;
         members.node(0).put(put("key", "saved")).await.unwrap();
         let machine = Machine(TempDir::new().unwrap());
         fs::write(machine.path("backup"), backup_of(&members.client_urls()[0]).await).unwrap();

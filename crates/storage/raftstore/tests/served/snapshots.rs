@@ -1,4 +1,4 @@
-//! Snapshots streamed to clients, and snapshots received by members with a conflicting log.
+//! Snapshots streamed to clients, and the snapshot files of a member.
 
 use super::backups::backup_of;
 use super::members::Members;
@@ -9,7 +9,6 @@ use pintle_testkit::random::Rng;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::pintle::peer::{InstallSnapshotRequest, SnapshotHead, SnapshotPart};
 use pintle_wire::pintle::raft::{LogId, Vote};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -35,7 +34,7 @@ async fn a_backup_writes_nothing_to_the_members_disk() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_transfer_is_removed_once_its_entries_are_applied() {
-    let members = Members::start_single().await;
+    let members = Members::start(1).await;
     let node = members.node(0);
     let files = || pintle_testkit::visible_entries(&members.path(0).join("snapshots")).len();
     let last = LogId { term: 1, index: node.progress().applied + 20 };
@@ -51,50 +50,6 @@ async fn an_interrupted_transfer_is_removed_once_its_entries_are_applied() {
         node.put(put("key", "1")).await.unwrap();
     }
     eventually!(files() == 0, "the received part is removed").await;
-}
-
-/// Tests a former leader whose log has entries that no other member has. It was killed after it had received the new
-/// leader's snapshot and before it was installed.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
-    // The leader accepts entries only for one election timeout after the others have stopped.
-    let mut members = Members::start(3).await;
-    let former = members.leader().await;
-    members.node(former).put(put("before", "1")).await.unwrap();
-
-    let others: Vec<usize> = (0..3).filter(|index| *index != former).collect();
-    for index in &others {
-        members.stop(*index).await;
-    }
-
-    let node = members.node(former).clone();
-    let last = node.progress().last;
-    let mut pending = tokio::task::JoinSet::new();
-    for number in 0..100 {
-        let node = node.clone();
-        pending.spawn(async move { drop(node.put(put(&format!("lost-{number}"), "1")).await) });
-    }
-    eventually!(node.progress().last >= last + 50, "entries that no other member has").await;
-
-    pending.shutdown().await;
-    drop(node);
-    members.stop(former).await;
-
-    for index in &others {
-        members.restart(*index).await;
-    }
-    let leader = members.leader().await;
-    members.node(leader).put(put("after", "1")).await.unwrap();
-    members.node(leader).snapshot_now().await.unwrap();
-    let snapshot = snapshots(&members.path(leader)).pop().unwrap();
-    fs::copy(&snapshot, members.path(former).join("snapshots").join(snapshot.file_name().unwrap())).unwrap();
-
-    members.restart(former).await;
-    members.node(leader).put(put("last", "1")).await.unwrap();
-    let revision = members.node(leader).revision();
-    eventually!(members.node(former).revision() == revision, "the former leader follows").await;
-    let hash = members.node(leader).hash_kv(0).unwrap();
-    assert_eq!(members.node(former).hash_kv(0).unwrap(), hash);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

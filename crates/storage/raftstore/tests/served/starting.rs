@@ -2,11 +2,12 @@
 //! the message is `etcdserver: no leader`.
 
 use super::members::{Members, Setup, wait_listening};
-use crate::fixtures::QUICK;
 use futures_util::stream;
+use pintle_raftstore::raft::RaftTimeouts;
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
+use std::time::Duration;
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
 
@@ -29,7 +30,10 @@ async fn rejections(url: &str) -> Vec<Status> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_member_that_has_served_ends_streams_for_lack_of_a_leader() {
-    let setup = Setup { timeouts: Some(QUICK), ..Setup::default() };
+    // The test waits for a lost leader, and further elections do it no harm.
+    let timeouts =
+        RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(750) };
+    let setup = Setup { timeouts: Some(timeouts), tls: None };
     let mut members = Members::start_as(2, setup, |_, _| {}).await;
     let url = members.client_urls().remove(0);
     members.stop_all().await;

@@ -42,8 +42,8 @@ async fn random_calls_get_the_responses_of_etcd() {
         command.args(["--bcrypt-cost=4", "--auth-token-ttl=100000", "--log-level=error"]);
         let _etcd = Process::spawn(command, Log::named("etcd", directory.path())).unwrap();
 
-        let mut members = Members::start_single().await;
-        members.announce_until_done(0).await;
+        let mut members = Members::start(1).await;
+        members.announce(0).await;
         let anonymous = [Client::of(&members, 0), Client::new(url)];
         eventually!(anonymous[1].send(&Call::new("KV/Range", get_all())).await).await;
 

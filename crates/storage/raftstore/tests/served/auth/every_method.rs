@@ -70,7 +70,7 @@ async fn every_method_denies_a_client_without_the_right() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_right_to_write_does_not_reveal_previous_values() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     members.node(0).change_rights(grant_prefix("green", Type::Write)).await.unwrap();
     let green = Client::of(&members, 0).log_in("green").await;
 

@@ -23,8 +23,8 @@ const INVALID_TOKEN: &str = "Unauthenticated desc = etcdserver: invalid auth tok
 
 /// Enables authentication with the users `root` and `nobody`, and the tenants `blue` and `green`.
 async fn with_users(members: Members) -> Members {
-    for index in 0..members.running.len() {
-        members.announce_until_done(index).await;
+    for index in 0..members.client_urls().len() {
+        members.announce(index).await;
     }
 
     let client = Client::of(&members, 0);

@@ -45,7 +45,7 @@ async fn a_revoked_right_ends_its_watches_before_any_later_event() {
 /// A follower that has not yet applied a revocation forwards such writes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_forwarded_write_is_checked_when_it_is_applied() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let node = members.node(0);
 
     for (user, revision) in [("", 1), ("green", 1), ("blue", 2)] {
@@ -111,11 +111,11 @@ async fn users_survive_restarts_and_reach_a_new_member() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_the_first_change_raises_the_cluster_version_unless_it_is_held_back() {
-    let mut members = Members::start_single().await;
+    let mut members = Members::start(1).await;
     for limit in [NonZeroU32::new(3), None] {
         members.stop(0).await;
         members.restart_with(0, |options| options.resource_limits.max_cluster_version = limit).await;
-        members.announce_until_done(0).await;
+        members.announce(0).await;
         let node = members.node(0);
 
         node.change_rights(Change::Enabled(false)).await.unwrap();

@@ -37,7 +37,7 @@ async fn compact(node: &Node, revision: u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_tenant_can_clean_up_and_stops_nobody_else() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let node = members.node(0);
     put_tenant(node, "blue", 80_000, 0).await;
     let [blue, green] = ["blue", "green"].map(|name| node.for_user(name.into()));
@@ -59,7 +59,7 @@ async fn a_full_tenant_can_clean_up_and_stops_nobody_else() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_small_transaction_of_a_tenant_cannot_read_much() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let [blue, green] = ["blue", "green"].map(|name| members.node(0).for_user(name.into()));
     assert!(fits(&blue, "/blue/large", 1 << 20).await);
 
@@ -73,7 +73,7 @@ async fn a_small_transaction_of_a_tenant_cannot_read_much() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sizes_match_a_model_after_writes_compactions_and_restarts() {
-    let mut members = with_users(Members::start_single().await).await;
+    let mut members = with_users(Members::start(1).await).await;
     let mut rng = Rng::new(1);
     // The key, the revision and the length of each stored version. A deletion has no length.
     let mut versions: Vec<(&str, u64, Option<usize>)> = Vec::new();
@@ -123,7 +123,7 @@ async fn sizes_match_a_model_after_writes_compactions_and_restarts() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lease_belongs_to_its_tenant_before_it_has_keys() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let id = members.node(0).for_user("green".into()).lease_grant(100_000, 0).await.unwrap().0;
 
     for name in ["nobody", "blue", "green"] {
@@ -142,7 +142,7 @@ async fn a_lease_belongs_to_its_tenant_before_it_has_keys() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn revisions_below_the_oldest_are_compacted_only_for_that_tenant() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     for key in ["/blue/key", "/blue/key", "/green/key"] {
         members.node(0).put(put(key, "1")).await.unwrap();
     }
@@ -177,7 +177,7 @@ async fn revisions_below_the_oldest_are_compacted_only_for_that_tenant() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_object_can_be_marked_for_deletion_at_each_limit() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let node = members.node(0);
     let blue = node.for_user("blue".into());
     put_tenant(node, "blue", 80_000, 0).await;
@@ -202,7 +202,7 @@ async fn an_object_can_be_marked_for_deletion_at_each_limit() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leases_are_limited_by_size_and_short_ones_still_work() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let blue = members.node(0).for_user("blue".into());
     put_tenant(members.node(0), "blue", 1000, 0).await;
 
@@ -220,7 +220,7 @@ async fn leases_are_limited_by_size_and_short_ones_still_work() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_closed_tenant_is_denied_whatever_its_roles_are() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     members.node(0).put(pb::PutRequest { key: closed_key("blue"), ..Default::default() }).await.unwrap();
 
     for (name, expected) in [("blue", Some(DENIED)), ("green", None)] {
@@ -242,7 +242,7 @@ async fn a_closed_tenant_is_denied_whatever_its_roles_are() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_users_are_denied_exactly_the_keys_of_a_closed_tenant() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let node = members.node(0);
     let everything =
         Permission { perm_type: Type::Readwrite.into(), key: "\0".into(), range_end: "\0".into() };
@@ -290,7 +290,7 @@ async fn other_users_are_denied_exactly_the_keys_of_a_closed_tenant() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_of_rights_is_made_only_while_its_condition_holds() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let node = members.node(0);
     node.put(pb::PutRequest { key: closed_key("blue"), ..Default::default() }).await.unwrap();
     let closed_at = node.revision();
@@ -323,7 +323,7 @@ async fn a_change_of_rights_is_made_only_while_its_condition_holds() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_oldest_revision_holds_for_each_user_who_reads_keys_of_the_tenant() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let node = members.node(0);
     for key in ["/blue/key", "/blue/key"] {
         node.put(put(key, "1")).await.unwrap();
@@ -369,7 +369,7 @@ fn ranges_around_blue() -> Vec<(pb::RangeRequest, bool)> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_user_of_a_tenant_sees_nothing_of_the_former_one() {
-    let members = with_users(Members::start_single().await).await;
+    let members = with_users(Members::start(1).await).await;
     let node = members.node(0);
     node.put(put("/blue/secret", "1")).await.unwrap();
     node.delete_range(delete("/blue/secret")).await.unwrap();
