@@ -1,9 +1,9 @@
 //! The offline procedure, on the real files of a cluster's only member.
 
-use crate::fixtures::{await_closed, count_keys, get, get_all, in_process_options, put, start_when_unlocked};
+use crate::fixtures::{count_keys, get, get_all, in_process_options, put};
 use crate::{contents_below, copy_directory, files_below};
 use pintle_raftstore::backup::{self, Accepted, BackupError, Remains};
-use pintle_raftstore::node::{DataDirError, Node, StartError};
+use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use std::fs;
@@ -15,7 +15,7 @@ const KEYS: usize = 10;
 async fn start(directory: &Path) -> Result<Node, StartError> {
     let mut options = in_process_options(directory, 0, 1);
     options.resource_limits.log.segment_bytes = 1 << 16;
-    start_when_unlocked(options, &InProcessTransport::default()).await
+    Node::start(options, &InProcessTransport::default()).await
 }
 
 /// The directory of a member that has written [`KEYS`] keys, and their last revision. Only its log has them.
@@ -28,8 +28,6 @@ async fn written() -> (TempDir, u64) {
     }
     node.stop().await;
     let revision = node.revision();
-    drop(node);
-    await_closed(running.path()).await;
 
     let directory = TempDir::new().unwrap();
     copy_directory(running.path(), directory.path());
@@ -51,13 +49,9 @@ fn damage(directory: &Path, number: usize) {
     fs::write(path, bytes).unwrap();
 }
 
-async fn accept_loss(directory: &Path) -> Result<Accepted, BackupError> {
+fn accept_loss(directory: &Path) -> Result<Accepted, BackupError> {
     let scratch = TempDir::new().unwrap();
-    eventually!(match backup::accept_loss(directory, scratch.path(), &mut |_| {}, &mut |_, _, _| {}) {
-        Err(BackupError::DataDir(DataDirError::InUse(_))) => None,
-        accepted => Some(accepted),
-    })
-    .await
+    backup::accept_loss(directory, scratch.path(), &mut |_| {}, &mut |_, _, _| {})
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,7 +66,7 @@ async fn every_entry_before_the_damage_is_kept_and_no_revision_is_used_again() {
     assert!(error.to_string().contains(&command), "{error}");
     assert!(contents_below(&path.join("log")) == old_log);
 
-    let kept = accept_loss(path).await.unwrap().kept;
+    let kept = accept_loss(path).unwrap().kept;
     let node = start(path).await.unwrap();
     let written = eventually!(node.put(put("later", "1")).await).await;
     assert!(written.header.unwrap().revision.cast_unsigned() > revision);
@@ -84,7 +78,7 @@ async fn every_entry_before_the_damage_is_kept_and_no_revision_is_used_again() {
     let kept: Vec<Vec<u8>> =
         kept.iter().flat_map(|kept| contents_below(kept)).map(|(_, bytes)| bytes).collect();
     assert!(old_log.iter().all(|(_, bytes)| kept.contains(bytes)));
-    assert!(matches!(accept_loss(path).await, Err(BackupError::Whole(_))));
+    assert!(matches!(accept_loss(path), Err(BackupError::Whole(_))));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -93,7 +87,7 @@ async fn an_empty_result_is_refused() {
     damage(directory.path(), 0);
     let before = contents_below(directory.path());
 
-    assert!(matches!(accept_loss(directory.path()).await, Err(BackupError::NoKeys(_))));
+    assert!(matches!(accept_loss(directory.path()), Err(BackupError::NoKeys(_))));
     assert!(contents_below(directory.path()) == before);
 }
 
@@ -105,7 +99,7 @@ async fn a_directory_without_its_identity_keeps_all_entries() {
     }
     assert!(start(directory.path()).await.unwrap_err().to_string().contains("pintle ctl accept-loss"));
 
-    accept_loss(directory.path()).await.unwrap();
+    accept_loss(directory.path()).unwrap();
     let node = start(directory.path()).await.unwrap();
     assert_eq!(eventually!(node.range(&get_all()).await).await.kvs.len(), KEYS);
 }
@@ -130,7 +124,7 @@ async fn an_interrupted_procedure_starts_no_member_and_can_be_repeated() {
     for copy in interrupted {
         let error = start(copy.path()).await.unwrap_err().to_string();
         assert!(error.contains("`pintle ctl accept-loss"), "{error}");
-        accept_loss(copy.path()).await.unwrap();
+        accept_loss(copy.path()).unwrap();
         let node = start(copy.path()).await.unwrap();
         assert_eq!(eventually!(node.range(&get_all()).await).await.kvs.len(), 5);
         node.stop().await;

@@ -1,6 +1,6 @@
 //! Runs the common storage test suite on an embedded member, and tests its durability.
 
-use crate::fixtures::{get, operation, options, put, start_when_unlocked, suite_subject, txn};
+use crate::fixtures::{get, operation, options, put, suite_subject, txn};
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::Node;
 use pintle_raftstore::peers::InProcessTransport;
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 async fn start(directory: &Path) -> Node {
     let mut options = options(directory, 0, &["http://localhost:2380".to_owned()]);
     options.timeouts.election = Duration::from_millis(500);
-    start_when_unlocked(options, &InProcessTransport::default()).await.unwrap()
+    Node::start(options, &InProcessTransport::default()).await.unwrap()
 }
 
 async fn new_node() -> Arc<dyn Subject> {

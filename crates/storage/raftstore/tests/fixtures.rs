@@ -1,16 +1,14 @@
 //! Options, requests and waits that the tests of members share.
 
-use crate::files_below;
 use pintle_raftstore::log;
-use pintle_raftstore::node::{DataDirError, Node, Options, ResourceLimits, StartError};
-use pintle_raftstore::raft::{RaftTimeouts, Transport};
+use pintle_raftstore::node::{Node, Options, ResourceLimits};
+use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Storage;
 use pintle_storage_suite::{Running, Subject};
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
-use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -83,26 +81,6 @@ pub(crate) fn txn(requests: impl IntoIterator<Item = Request>) -> TxnRequest {
 /// Number of keys that a range returns.
 pub(crate) async fn count_keys(node: &Node, request: RangeRequest) -> usize {
     node.range(&request).await.unwrap().kvs.len()
-}
-
-/// Starts a member in a directory that another one may just have used. Blocking work of a stopped member, such as a hash
-/// for another member, keeps its data directory locked for a moment.
-pub(crate) async fn start_when_unlocked(
-    options: Options,
-    transport: &dyn Transport,
-) -> Result<Node, StartError> {
-    eventually!(match Node::start(options.clone(), transport).await {
-        Err(error @ StartError::DataDir(DataDirError::InUse(_))) => Err(error),
-        started => Ok(started),
-    })
-    .await
-}
-
-/// Waits until no file of a stopped member is locked. sled's threads still write for a moment after a member has stopped.
-pub(crate) async fn await_closed(directory: &Path) {
-    let is_unlocked =
-        |path: &PathBuf| File::open(path).is_ok_and(|file| file.try_lock().is_ok() && file.unlock().is_ok());
-    eventually!(files_below(directory).iter().all(is_unlocked)).await;
 }
 
 /// Waits until a member votes. One that has missed the first election does so only after a read through the leader.

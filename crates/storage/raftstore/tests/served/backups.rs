@@ -1,7 +1,7 @@
 //! Backups of running members, clusters restored from them, and checks of stopped members.
 
 use super::members::Members;
-use crate::fixtures::{await_closed, delete, get_all, options, put};
+use crate::fixtures::{delete, get_all, options, put};
 use futures_util::StreamExt;
 use pintle_raftstore::backup::{
     self, BackupError, Bump, CheckReport, FileCondition, RestoreOptions, Restored,
@@ -336,7 +336,6 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
     members.stop(0).await;
 
     let path = members.path(0);
-    await_closed(&path).await;
     let before = contents(&path);
     let report = check(&path, scratch);
     assert!(report.is_good(), "{report:#?}");
@@ -367,7 +366,6 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
     members.leader().await;
     assert_eq!(everything(members.node(0)).await.kvs.len(), 22);
     members.stop(0).await;
-    await_closed(&path).await;
     assert!(check(&path, scratch).is_good());
 }
 

@@ -1,7 +1,7 @@
 //! Members in one process, each with a data directory and sockets on the loopback interface.
 
 use super::pki::Pki;
-use crate::fixtures::{options, start_when_unlocked, wait_until_voting};
+use crate::fixtures::{options, wait_until_voting};
 use futures_util::future::join_all;
 use pintle_launcher::free_ports;
 use pintle_raftstore::etcd_api;
@@ -254,7 +254,7 @@ impl Members {
 
 /// A start that waits for other members is repeated, as the program does.
 async fn start_until_admitted(options: Options, transport: &GrpcTransport) -> Node {
-    eventually!(match start_when_unlocked(options.clone(), transport).await {
+    eventually!(match Node::start(options.clone(), transport).await {
         Err(error @ StartError::Waiting(_)) => Err(error),
         started => Ok(started.unwrap()),
     })

@@ -2,7 +2,7 @@
 
 use super::backups::{backup_of, restore, restore_options};
 use super::members::Members;
-use crate::fixtures::{get, in_process_options, put, start_when_unlocked};
+use crate::fixtures::{get, in_process_options, put};
 use crate::{copy_directory, files_below};
 use pintle_raftstore::backup::{self, BackupError, RestoreOptions};
 use pintle_raftstore::node::{Node, StartError};
@@ -50,7 +50,7 @@ impl Machine {
 }
 
 async fn start(directory: &Path) -> Result<Node, StartError> {
-    start_when_unlocked(in_process_options(directory, 0, 1), &InProcessTransport::default()).await
+    Node::start(in_process_options(directory, 0, 1), &InProcessTransport::default()).await
 }
 
 async fn assert_serves(directory: &Path, value: &str) {
