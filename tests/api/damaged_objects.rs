@@ -16,61 +16,6 @@ const BY_PHASE: &str = "fieldSelector=status.phase=Failed";
 
 const JSON: &str = r#"{"kind":"Pod","apiVersion":"v1","metadata":{"labels":{"app":"damaged"}},"spec":{"nodeName":"damaged"},"status":{"phase":"Failed"}}"#;
 
-#[tokio::test]
-async fn truncated_pod_is_never_left_out() {
-    let directory = Directory::new();
-    let (storage, _member) = member::start_single(&directory).await;
-    let server = start_with_running_pods(&storage).await;
-
-    let parts = parts_of_pod("damaged", "Failed");
-    let whole = stored(&parts);
-    let mut values = Vec::new();
-    // The last fields of an envelope are optional.
-    for bytes in [&whole[..whole.len() - END.len()], JSON.as_bytes()] {
-        values.extend((1..bytes.len()).step_by(3).map(|end| bytes[..end].to_vec()));
-    }
-    for damaged in 0..parts.len() {
-        let mut parts = parts.clone();
-        parts[damaged].pop();
-        values.push(stored(&parts));
-    }
-
-    for value in values {
-        put(&storage, "damaged", value.clone()).await;
-        for selector in [BY_LABEL, BY_NODE, BY_PHASE] {
-            let reply = server.get(&format!("{PODS}?{selector}")).await;
-            assert_eq!(reply.status, 500, "{selector} with {}: {}", value.escape_ascii(), reply.text());
-        }
-    }
-}
-
-/// The response to a get is the right answer: each list fails like it, or selects by the object that it returns.
-#[tokio::test]
-async fn selectors_agree_with_a_get() {
-    let directory = Directory::new();
-    let (storage, _member) = member::start_single(&directory).await;
-    let server = start_with_running_pods(&storage).await;
-
-    for value in altered_values() {
-        put(&storage, "damaged", value.clone()).await;
-        let got = server.get(&format!("{PODS}/damaged")).await;
-        let pod = got.json();
-
-        for (selector, is_selected) in [
-            (BY_LABEL, pod.text_at(&["metadata", "labels", "app"]) == "damaged"),
-            (BY_NODE, pod.text_at(&["spec", "nodeName"]) == "damaged"),
-            (BY_PHASE, pod.text_at(&["status", "phase"]) == "Failed"),
-        ] {
-            let list = server.get(&format!("{PODS}?{selector}")).await;
-            let context = format!("{selector} with {}: {}", value.escape_ascii(), list.text());
-            assert_eq!(list.status, got.status, "{context}");
-            if got.status == 200 {
-                assert_eq!(list.json().items_at(&["items"]).len(), usize::from(is_selected), "{context}");
-            }
-        }
-    }
-}
-
 /// Every truncation of a Pod in both formats, a wrong byte in every place, and JSON that no API server writes.
 fn altered_values() -> Vec<Vec<u8>> {
     let parts = parts_of_pod("damaged", "Failed");
@@ -105,45 +50,6 @@ async fn damaged_status_does_not_fail_the_lists_of_other_nodes() {
     for (selector, status) in [(BY_PHASE, 500), (BY_NODE, 500), (BY_OTHER_NODE, 200)] {
         let reply = server.get(&format!("{PODS}?{selector}")).await;
         assert_eq!(reply.status, status, "{selector}: {}", reply.text());
-    }
-}
-
-/// A response in protobuf is a copy of the stored bytes, so no decoder stops a Pod that is wrongly selected.
-#[tokio::test]
-async fn no_flipped_bit_or_repeated_field_selects_a_pod_wrongly() {
-    let directory = Directory::new();
-    let (storage, _member) = member::start_single(&directory).await;
-    let server = start_with_running_pods(&storage).await;
-    let mut connection = server.connect(Protocol::H2).await;
-    let in_json = [("authorization", TOKEN)];
-    let in_protobuf = [("authorization", TOKEN), ("accept", PROTOBUF)];
-
-    for value in flipped_bits().into_iter().chain(repeated_fields()) {
-        put(&storage, "damaged", value.clone()).await;
-        let got = connection.get(&format!("{PODS}/damaged"), &in_json).await;
-        let pod = got.json();
-        let app = pod.at(&["metadata", "labels", "app"]).and_then(|app| app.as_str());
-        let node = pod.text_at(&["spec", "nodeName"]);
-
-        // The second value says whether the selector matches what the get has returned.
-        for (selector, matches) in [
-            ("labelSelector=app=other", app == Some("other")),
-            ("fieldSelector=spec.nodeName=other", node == "other"),
-            ("labelSelector=app=", app == Some("")),
-            ("labelSelector=!app", app.is_none()),
-            ("fieldSelector=spec.nodeName=", node.is_empty()),
-        ] {
-            let list = connection.get(&format!("{PODS}?{selector}"), &in_protobuf).await;
-            let context = format!("{selector} with {}: {}", value.escape_ascii(), list.body.escape_ascii());
-            let is_returned = contains(&list, "damaged") || contains(&list, "default");
-            match (got.status, list.status) {
-                (_, 500) => {}
-                (200, 200) => assert_eq!(is_returned, matches, "{context}"),
-                // The field of a Pod that can't be decoded may look empty, but it never gets another text.
-                (500, 200) => assert!(!(is_returned && selector.ends_with("other")), "{context}"),
-                statuses => panic!("{statuses:?} for {context}"),
-            }
-        }
     }
 }
 
@@ -301,4 +207,103 @@ fn enveloped(message: &[u8]) -> Vec<u8> {
 /// A length-delimited field with fewer than 128 bytes.
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
     [&[number << 3 | 2, u8::try_from(content.len()).unwrap()], content].concat()
+}
+
+mod long {
+    use super::*;
+
+    /// A response in protobuf is a copy of the stored bytes, so no decoder stops a Pod that is wrongly selected.
+    #[tokio::test]
+    async fn no_flipped_bit_or_repeated_field_selects_a_pod_wrongly() {
+        let directory = Directory::new();
+        let (storage, _member) = member::start_single(&directory).await;
+        let server = start_with_running_pods(&storage).await;
+        let mut connection = server.connect(Protocol::H2).await;
+        let in_json = [("authorization", TOKEN)];
+        let in_protobuf = [("authorization", TOKEN), ("accept", PROTOBUF)];
+
+        for value in flipped_bits().into_iter().chain(repeated_fields()) {
+            put(&storage, "damaged", value.clone()).await;
+            let got = connection.get(&format!("{PODS}/damaged"), &in_json).await;
+            let pod = got.json();
+            let app = pod.at(&["metadata", "labels", "app"]).and_then(|app| app.as_str());
+            let node = pod.text_at(&["spec", "nodeName"]);
+
+            // The second value says whether the selector matches what the get has returned.
+            for (selector, matches) in [
+                ("labelSelector=app=other", app == Some("other")),
+                ("fieldSelector=spec.nodeName=other", node == "other"),
+                ("labelSelector=app=", app == Some("")),
+                ("labelSelector=!app", app.is_none()),
+                ("fieldSelector=spec.nodeName=", node.is_empty()),
+            ] {
+                let list = connection.get(&format!("{PODS}?{selector}"), &in_protobuf).await;
+                let context =
+                    format!("{selector} with {}: {}", value.escape_ascii(), list.body.escape_ascii());
+                let is_returned = contains(&list, "damaged") || contains(&list, "default");
+                match (got.status, list.status) {
+                    (_, 500) => {}
+                    (200, 200) => assert_eq!(is_returned, matches, "{context}"),
+                    // The field of a Pod that can't be decoded may look empty, but it never gets another text.
+                    (500, 200) => assert!(!(is_returned && selector.ends_with("other")), "{context}"),
+                    statuses => panic!("{statuses:?} for {context}"),
+                }
+            }
+        }
+    }
+
+    /// The response to a get is the right answer: each list fails like it, or selects by the object that it returns.
+    #[tokio::test]
+    async fn selectors_agree_with_a_get() {
+        let directory = Directory::new();
+        let (storage, _member) = member::start_single(&directory).await;
+        let server = start_with_running_pods(&storage).await;
+
+        for value in altered_values() {
+            put(&storage, "damaged", value.clone()).await;
+            let got = server.get(&format!("{PODS}/damaged")).await;
+            let pod = got.json();
+
+            for (selector, is_selected) in [
+                (BY_LABEL, pod.text_at(&["metadata", "labels", "app"]) == "damaged"),
+                (BY_NODE, pod.text_at(&["spec", "nodeName"]) == "damaged"),
+                (BY_PHASE, pod.text_at(&["status", "phase"]) == "Failed"),
+            ] {
+                let list = server.get(&format!("{PODS}?{selector}")).await;
+                let context = format!("{selector} with {}: {}", value.escape_ascii(), list.text());
+                assert_eq!(list.status, got.status, "{context}");
+                if got.status == 200 {
+                    assert_eq!(list.json().items_at(&["items"]).len(), usize::from(is_selected), "{context}");
+                }
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn truncated_pod_is_never_left_out() {
+        let directory = Directory::new();
+        let (storage, _member) = member::start_single(&directory).await;
+        let server = start_with_running_pods(&storage).await;
+
+        let parts = parts_of_pod("damaged", "Failed");
+        let whole = stored(&parts);
+        let mut values = Vec::new();
+        // The last fields of an envelope are optional.
+        for bytes in [&whole[..whole.len() - END.len()], JSON.as_bytes()] {
+            values.extend((1..bytes.len()).step_by(3).map(|end| bytes[..end].to_vec()));
+        }
+        for damaged in 0..parts.len() {
+            let mut parts = parts.clone();
+            parts[damaged].pop();
+            values.push(stored(&parts));
+        }
+
+        for value in values {
+            put(&storage, "damaged", value.clone()).await;
+            for selector in [BY_LABEL, BY_NODE, BY_PHASE] {
+                let reply = server.get(&format!("{PODS}?{selector}")).await;
+                assert_eq!(reply.status, 500, "{selector} with {}: {}", value.escape_ascii(), reply.text());
+            }
+        }
+    }
 }

@@ -58,27 +58,6 @@ async fn webhook_that_rejects_the_new_usage_rejects_the_create() {
 }
 
 #[tokio::test]
-async fn more_quotas_than_a_transaction_has_operations_are_charged_together() {
-    let directory = Directory::new();
-    let (storage, _member) = member::start_single(&directory).await;
-    let mut cluster = Cluster::start_with(&[&storage.etcd_servers()]).await;
-    for number in 0..130 {
-        limit_config_maps(&mut cluster, &format!("q{number}"), if number == 129 { 2 } else { 5 }).await;
-    }
-
-    cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
-    cluster.error(409, "POST", CONFIG_MAPS, &named("a")).await;
-    cluster.ok("DELETE", &format!("{QUOTAS}/q0"), "").await;
-    cluster.ok("POST", CONFIG_MAPS, &named("b")).await;
-    assert!(cluster.error(403, "POST", CONFIG_MAPS, &named("c")).await.contains("exceeded quota: q129"));
-
-    let quotas = cluster.ok("GET", QUOTAS, "").await;
-    let quotas = quotas.items_at(&["items"]).iter();
-    let usage: Vec<&str> = quotas.map(|quota| quota.text_at(&["status", "used", "configmaps"])).collect();
-    assert_eq!(usage, ["2"; 129]);
-}
-
-#[tokio::test]
 async fn devices_of_a_pod_and_of_its_claim_count_once_in_admission_and_in_the_controller() {
     const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
     const LIMITED: &str = "requests.example.com/gpu";
@@ -140,40 +119,65 @@ async fn quota_for_more_resources_than_a_transaction_has_compares_is_counted() {
     cluster.until(&format!("{QUOTAS}/q"), is_counted).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_allows() {
-    const CLIENTS: usize = 50;
-    let (limit, creates) = if pintle_skip::is_long_run() { (1_000, 10_000) } else { (200, 600) };
+mod long {
+    use super::*;
 
-    let directory = Directory::new();
-    let (storage, _member) = member::start_single(&directory).await;
-    let flag = storage.etcd_servers();
-    let mut clusters = Vec::new();
-    for _ in 0..3 {
-        clusters.push(Cluster::start_with(&[&flag]).await);
-    }
-    limit_config_maps(&mut clusters[0], "q", limit).await;
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_allows() {
+        const CLIENTS: usize = 50;
+        let (limit, creates) = if pintle_skip::is_long_run() { (1_000, 10_000) } else { (200, 600) };
 
-    let clients = clusters.iter().cycle().take(CLIENTS).enumerate().map(|(client, cluster)| async move {
-        let mut connection = cluster.server.connect(Protocol::H2).await;
-        let mut statuses = Vec::new();
-        for number in 0..creates / CLIENTS {
-            let config_map = named(&format!("c-{client}-{number}"));
-            let reply = connection.send_as_admin("POST", CONFIG_MAPS, &config_map).await;
-            let is_expected =
-                reply.status == 201 || reply.status == 504 || reply.text().contains("exceeded quota");
-            assert!(is_expected, "{}", reply.text());
-            statuses.push(reply.status);
+        let directory = Directory::new();
+        let (storage, _member) = member::start_single(&directory).await;
+        let flag = storage.etcd_servers();
+        let mut clusters = Vec::new();
+        for _ in 0..3 {
+            clusters.push(Cluster::start_with(&[&flag]).await);
         }
-        statuses
-    });
-    let statuses = join_all(clients).await.concat();
-    let count = |wanted| statuses.iter().filter(|status| **status == wanted).count();
+        limit_config_maps(&mut clusters[0], "q", limit).await;
 
-    // On a starved machine a create can time out, and then it may or may not have happened.
-    let created = count(201);
-    assert!((created..=created + count(504)).contains(&limit), "{created} were created");
-    assert_eq!(clusters[1].names(CONFIG_MAPS).await.len(), limit);
-    // The canonical form of the quantity 1000 is `1k`.
-    assert_eq!(used(&mut clusters[2], "q").await, limit.to_string().replace("000", "k"));
+        let clients = clusters.iter().cycle().take(CLIENTS).enumerate().map(|(client, cluster)| async move {
+            let mut connection = cluster.server.connect(Protocol::H2).await;
+            let mut statuses = Vec::new();
+            for number in 0..creates / CLIENTS {
+                let config_map = named(&format!("c-{client}-{number}"));
+                let reply = connection.send_as_admin("POST", CONFIG_MAPS, &config_map).await;
+                let is_expected =
+                    reply.status == 201 || reply.status == 504 || reply.text().contains("exceeded quota");
+                assert!(is_expected, "{}", reply.text());
+                statuses.push(reply.status);
+            }
+            statuses
+        });
+        let statuses = join_all(clients).await.concat();
+        let count = |wanted| statuses.iter().filter(|status| **status == wanted).count();
+
+        // On a starved machine a create can time out, and then it may or may not have happened.
+        let created = count(201);
+        assert!((created..=created + count(504)).contains(&limit), "{created} were created");
+        assert_eq!(clusters[1].names(CONFIG_MAPS).await.len(), limit);
+        // The canonical form of the quantity 1000 is `1k`.
+        assert_eq!(used(&mut clusters[2], "q").await, limit.to_string().replace("000", "k"));
+    }
+
+    #[tokio::test]
+    async fn more_quotas_than_a_transaction_has_operations_are_charged_together() {
+        let directory = Directory::new();
+        let (storage, _member) = member::start_single(&directory).await;
+        let mut cluster = Cluster::start_with(&[&storage.etcd_servers()]).await;
+        for number in 0..130 {
+            limit_config_maps(&mut cluster, &format!("q{number}"), if number == 129 { 2 } else { 5 }).await;
+        }
+
+        cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
+        cluster.error(409, "POST", CONFIG_MAPS, &named("a")).await;
+        cluster.ok("DELETE", &format!("{QUOTAS}/q0"), "").await;
+        cluster.ok("POST", CONFIG_MAPS, &named("b")).await;
+        assert!(cluster.error(403, "POST", CONFIG_MAPS, &named("c")).await.contains("exceeded quota: q129"));
+
+        let quotas = cluster.ok("GET", QUOTAS, "").await;
+        let quotas = quotas.items_at(&["items"]).iter();
+        let usage: Vec<&str> = quotas.map(|quota| quota.text_at(&["status", "used", "configmaps"])).collect();
+        assert_eq!(usage, ["2"; 129]);
+    }
 }

@@ -83,29 +83,6 @@ async fn noisy_object_expires_no_watch_that_selects_another_value() {
     }
 }
 
-/// Compares each selection with one that the test makes from plain lists, while objects and the CRD change at random.
-#[tokio::test]
-async fn lists_and_watches_select_by_the_served_values() {
-    for seed in 0..SEEDS {
-        println!("seed {seed}");
-        let mut random = Rng::new(seed);
-        let mut cluster = Cluster::start().await;
-        let mut watches: Vec<SelectingWatch> = Vec::new();
-
-        for round in 0..ROUNDS {
-            let stored = random.choose(&VERSIONS);
-            let versions = VERSIONS.map(|name| random_version(&mut random, name, name == stored));
-            apply_crd(&mut cluster, versions.to_vec(), round).await;
-            for watch in watches.drain(..) {
-                watch.expect_end().await;
-            }
-
-            let version = &versions[usize::from(random.one_in(2))];
-            watches = check_round(&mut cluster, &mut random, &versions, version).await;
-        }
-    }
-}
-
 /// Writes objects in any version, and reads them in `read`. Returns the watches, which must have no further events.
 async fn check_round(
     cluster: &mut Cluster,
@@ -339,5 +316,32 @@ impl SelectingWatch {
         let event = self.events.as_mut().unwrap().next().await.unwrap()?;
         event["object"].resource_version().clone_into(&mut self.resource_version);
         Some(format!("{} {}", event.text_at(&["type"]), event["object"].name()))
+    }
+}
+
+mod long {
+    use super::*;
+
+    /// Compares each selection with one that the test makes from plain lists, while objects and the CRD change at random.
+    #[tokio::test]
+    async fn lists_and_watches_select_by_the_served_values() {
+        for seed in 0..SEEDS {
+            println!("seed {seed}");
+            let mut random = Rng::new(seed);
+            let mut cluster = Cluster::start().await;
+            let mut watches: Vec<SelectingWatch> = Vec::new();
+
+            for round in 0..ROUNDS {
+                let stored = random.choose(&VERSIONS);
+                let versions = VERSIONS.map(|name| random_version(&mut random, name, name == stored));
+                apply_crd(&mut cluster, versions.to_vec(), round).await;
+                for watch in watches.drain(..) {
+                    watch.expect_end().await;
+                }
+
+                let version = &versions[usize::from(random.one_in(2))];
+                watches = check_round(&mut cluster, &mut random, &versions, version).await;
+            }
+        }
     }
 }

@@ -21,54 +21,6 @@ enum Step {
     First,
 }
 
-#[test]
-fn each_field_is_accepted_or_rejected_with_path() {
-    let Some(fixtures) = recordings::fixtures() else { return };
-    let only = std::env::var("KIND").ok();
-    let mut accepted = 0;
-    let mut rejected = 0;
-
-    for entry in &recordings::examples() {
-        let kind = Kind::of(entry);
-        if only.as_ref().is_some_and(|only| *only != kind.version.kind.kind) {
-            continue;
-        }
-
-        let Some(fixture) = kind.fixture(&fixtures) else { continue };
-        let valid = kind.created(entry["object"].clone()).expect("the example has the right types");
-
-        for (path, value) in fields(&fixture) {
-            let mut document = entry["object"].clone();
-            graft(&mut document, &path, value);
-            // Fixtures have generated strings, which are not always valid quantities, times or numbers.
-            let Some(object) = kind.created(document) else { continue };
-
-            let errors = kind.validation_errors(&object, &valid);
-            if matches!(path.first(), Some(Step::Member(name)) if name == "metadata") {
-                kind.compare_checked_roots(object.clone(), &valid);
-            }
-
-            if errors.is_empty() {
-                accepted += 1;
-                let update_errors = kind.written_again(object);
-                assert!(
-                    update_errors.is_empty(),
-                    "{path:?} is accepted, but an unchanged update is rejected: {update_errors:?}"
-                );
-            } else {
-                rejected += 1;
-            }
-
-            if only.is_some() {
-                println!("{path:?}: {errors:?}");
-            }
-        }
-    }
-
-    println!("{accepted} fields are accepted, {rejected} rejected");
-    assert!(only.is_some() || accepted > 1_000, "only {accepted} fields are accepted");
-}
-
 /// Kind with the resource that stores it.
 struct Kind {
     resource: &'static Resource,
@@ -224,5 +176,57 @@ fn graft(target: &mut Value, path: &[Step], value: Value) {
             }
             graft(&mut target.as_list_mut().unwrap().make_mut()[0], rest, value);
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn each_field_is_accepted_or_rejected_with_path() {
+        let Some(fixtures) = recordings::fixtures() else { return };
+        let only = std::env::var("KIND").ok();
+        let mut accepted = 0;
+        let mut rejected = 0;
+
+        for entry in &recordings::examples() {
+            let kind = Kind::of(entry);
+            if only.as_ref().is_some_and(|only| *only != kind.version.kind.kind) {
+                continue;
+            }
+
+            let Some(fixture) = kind.fixture(&fixtures) else { continue };
+            let valid = kind.created(entry["object"].clone()).expect("the example has the right types");
+
+            for (path, value) in fields(&fixture) {
+                let mut document = entry["object"].clone();
+                graft(&mut document, &path, value);
+                // Fixtures have generated strings, which are not always valid quantities, times or numbers.
+                let Some(object) = kind.created(document) else { continue };
+
+                let errors = kind.validation_errors(&object, &valid);
+                if matches!(path.first(), Some(Step::Member(name)) if name == "metadata") {
+                    kind.compare_checked_roots(object.clone(), &valid);
+                }
+
+                if errors.is_empty() {
+                    accepted += 1;
+                    let update_errors = kind.written_again(object);
+                    assert!(
+                        update_errors.is_empty(),
+                        "{path:?} is accepted, but an unchanged update is rejected: {update_errors:?}"
+                    );
+                } else {
+                    rejected += 1;
+                }
+
+                if only.is_some() {
+                    println!("{path:?}: {errors:?}");
+                }
+            }
+        }
+
+        println!("{accepted} fields are accepted, {rejected} rejected");
+        assert!(only.is_some() || accepted > 1_000, "only {accepted} fields are accepted");
     }
 }

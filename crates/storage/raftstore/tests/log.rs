@@ -374,31 +374,6 @@ fn an_incomplete_record_is_dropped_regardless_of_its_value() {
 }
 
 #[test]
-fn a_damaged_record_is_detected_regardless_of_its_value() {
-    for (case, value) in misleading_values().into_iter().enumerate() {
-        let files = MemoryFiles::new();
-        let options = Options { segment_bytes: 20 << 20, ..SMALL };
-        let middle = value.len() / 2;
-        let mut log = with_plain_value(&files, options, value);
-        let lengths = record_lengths(&files);
-        let record_start: usize = lengths[..lengths.len() - 1].iter().sum();
-        append(&mut log, Entry { index: 3, payload: Bytes::from_static(b"acknowledged") }).unwrap();
-        drop(log);
-
-        let name = files.list().unwrap().remove(0);
-        // Damage its length, then its value.
-        for flipped in [record_start + 1, record_start + middle] {
-            files.flip(&name, flipped);
-            match Log::open(Arc::new(files.clone()), options).map(|log| log.range()) {
-                Err(OpenError::Damaged(damage)) => assert_eq!(damage.offset, record_start as u64),
-                other => panic!("value {case}, byte {flipped}: {other:?}"),
-            }
-            files.flip(&name, flipped);
-        }
-    }
-}
-
-#[test]
 fn everything_readable_after_opening_is_durable() {
     // The following writes are a segment, a record, another segment, and a record.
     for before in [0, 1, 13, 30] {
@@ -494,4 +469,33 @@ fn a_log_works_on_a_real_disk() {
     let log = open();
     let all = log.reader().read(0..1000, usize::MAX).unwrap();
     assert!(all.len() == 100 && all[42].payload.starts_with(b"4242"));
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_damaged_record_is_detected_regardless_of_its_value() {
+        for (case, value) in misleading_values().into_iter().enumerate() {
+            let files = MemoryFiles::new();
+            let options = Options { segment_bytes: 20 << 20, ..SMALL };
+            let middle = value.len() / 2;
+            let mut log = with_plain_value(&files, options, value);
+            let lengths = record_lengths(&files);
+            let record_start: usize = lengths[..lengths.len() - 1].iter().sum();
+            append(&mut log, Entry { index: 3, payload: Bytes::from_static(b"acknowledged") }).unwrap();
+            drop(log);
+
+            let name = files.list().unwrap().remove(0);
+            // Damage its length, then its value.
+            for flipped in [record_start + 1, record_start + middle] {
+                files.flip(&name, flipped);
+                match Log::open(Arc::new(files.clone()), options).map(|log| log.range()) {
+                    Err(OpenError::Damaged(damage)) => assert_eq!(damage.offset, record_start as u64),
+                    other => panic!("value {case}, byte {flipped}: {other:?}"),
+                }
+                files.flip(&name, flipped);
+            }
+        }
+    }
 }

@@ -10,33 +10,6 @@ const LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;
 const OBJECT: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 
 #[tokio::test]
-async fn thousand_watchers_cost_one_call_for_each_revision() {
-    let (mut cluster, webhook) = start_with_webhook().await;
-    let list = cluster.ok("GET", V2, "").await;
-    let path = format!("{V2}?watch=1&resourceVersion={}", list.text_at(&["metadata", "resourceVersion"]));
-
-    let mut connections = Vec::new();
-    let mut watches = Vec::new();
-    for selector in ["", "&fieldSelector=spec.b=1"].repeat(10) {
-        let mut connection = cluster.server.connect(Protocol::H2).await;
-        for _ in 0..50 {
-            watches.push(Watch::open(&mut connection, &format!("{path}{selector}")).await);
-        }
-        connections.push(connection);
-    }
-
-    cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1"}"#)).await;
-    cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"x"}}"#).await;
-    for watch in &mut watches {
-        assert_eq!(watch.next().await, r#"ADDED one {"b":"1"}"#);
-        assert_eq!(watch.next().await, r#"MODIFIED one {"b":"1","c":"x"}"#);
-    }
-    cluster.ok("GET", V2, "").await;
-    cluster.ok("GET", &format!("{V2}/one?resourceVersion=0"), "").await;
-    assert_eq!(webhook.received().len(), 2);
-}
-
-#[tokio::test]
 async fn change_of_the_crd_invalidates_converted_objects() {
     let (mut cluster, webhook) = start_with_webhook().await;
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1"}"#)).await;
@@ -147,4 +120,35 @@ async fn deletes_and_selectors_of_the_spec_need_the_webhook() {
     assert_eq!(send(&mut cluster, "GET", "?fieldSelector=spec.b!=1", LIST).await.status, 500);
     assert_eq!(send(&mut cluster, "DELETE", "?labelSelector=from", LIST).await.status, 500);
     cluster.ok("GET", &format!("{V1}/one"), "").await;
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn thousand_watchers_cost_one_call_for_each_revision() {
+        let (mut cluster, webhook) = start_with_webhook().await;
+        let list = cluster.ok("GET", V2, "").await;
+        let path = format!("{V2}?watch=1&resourceVersion={}", list.text_at(&["metadata", "resourceVersion"]));
+
+        let mut connections = Vec::new();
+        let mut watches = Vec::new();
+        for selector in ["", "&fieldSelector=spec.b=1"].repeat(10) {
+            let mut connection = cluster.server.connect(Protocol::H2).await;
+            for _ in 0..50 {
+                watches.push(Watch::open(&mut connection, &format!("{path}{selector}")).await);
+            }
+            connections.push(connection);
+        }
+
+        cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1"}"#)).await;
+        cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"x"}}"#).await;
+        for watch in &mut watches {
+            assert_eq!(watch.next().await, r#"ADDED one {"b":"1"}"#);
+            assert_eq!(watch.next().await, r#"MODIFIED one {"b":"1","c":"x"}"#);
+        }
+        cluster.ok("GET", V2, "").await;
+        cluster.ok("GET", &format!("{V2}/one?resourceVersion=0"), "").await;
+        assert_eq!(webhook.received().len(), 2);
+    }
 }

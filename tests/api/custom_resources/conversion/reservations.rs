@@ -101,35 +101,6 @@ async fn fail_each_reservation(case: Case) {
 }
 
 #[tokio::test]
-async fn reads_succeed_or_get_429() {
-    let cases = [
-        read(format!("{V2}/one"), JSON),
-        read(V2.to_owned(), JSON),
-        read(V2.to_owned(), METADATA),
-        read(V2.to_owned(), TABLE),
-        read(format!("{V2}?labelSelector=!none&limit=500"), JSON),
-        read(CONFIG_MAPS.to_owned(), "application/vnd.kubernetes.protobuf"),
-        read(format!("{CONFIG_MAPS}/one"), "application/yaml"),
-        read("/openapi/v3/apis/example.com/v2".to_owned(), JSON),
-    ];
-    fail_reservations_of(cases).await;
-}
-
-#[tokio::test]
-async fn writes_succeed_or_get_429_and_change_nothing() {
-    let one = format!("{V2}/one");
-    let spec = json!({"b": "new", "c": "y".repeat(20_000)});
-    let cases = [
-        write("POST", V2.to_owned(), JSON, tab("v2", "new", &spec)),
-        write("PATCH", one.clone(), MERGE, json!({"spec": spec}).to_string()),
-        write("PATCH", format!("{one}?fieldManager=other&force=true"), APPLY, tab("v2", "one", &spec)),
-        write("PATCH", format!("{CRDS}/tabs.example.com?dryRun=All"), MERGE, r#"{"spec":{}}"#.to_owned()),
-        write("DELETE", one, JSON, "{}".to_owned()),
-    ];
-    fail_reservations_of(cases).await;
-}
-
-#[tokio::test]
 async fn write_that_starts_again_has_its_body() {
     let (mut cluster, _webhook) = start().await;
     reset(&mut cluster).await;
@@ -139,5 +110,38 @@ async fn write_that_starts_again_has_its_body() {
         let reply = send(&mut cluster, &dry_run, "", &format!("{number}..{}", number + 1)).await;
         assert_eq!(reply.status, 200, "{}", reply.text());
         assert_eq!(cluster.names(V1).await, ["one"], "reservation {number}");
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn reads_succeed_or_get_429() {
+        let cases = [
+            read(format!("{V2}/one"), JSON),
+            read(V2.to_owned(), JSON),
+            read(V2.to_owned(), METADATA),
+            read(V2.to_owned(), TABLE),
+            read(format!("{V2}?labelSelector=!none&limit=500"), JSON),
+            read(CONFIG_MAPS.to_owned(), "application/vnd.kubernetes.protobuf"),
+            read(format!("{CONFIG_MAPS}/one"), "application/yaml"),
+            read("/openapi/v3/apis/example.com/v2".to_owned(), JSON),
+        ];
+        fail_reservations_of(cases).await;
+    }
+
+    #[tokio::test]
+    async fn writes_succeed_or_get_429_and_change_nothing() {
+        let one = format!("{V2}/one");
+        let spec = json!({"b": "new", "c": "y".repeat(20_000)});
+        let cases = [
+            write("POST", V2.to_owned(), JSON, tab("v2", "new", &spec)),
+            write("PATCH", one.clone(), MERGE, json!({"spec": spec}).to_string()),
+            write("PATCH", format!("{one}?fieldManager=other&force=true"), APPLY, tab("v2", "one", &spec)),
+            write("PATCH", format!("{CRDS}/tabs.example.com?dryRun=All"), MERGE, r#"{"spec":{}}"#.to_owned()),
+            write("DELETE", one, JSON, "{}".to_owned()),
+        ];
+        fail_reservations_of(cases).await;
     }
 }

@@ -11,31 +11,6 @@ const OTHER_WORDS: [&str; 4] = ["tag:0x", "parsing time", "asn1: time", " constr
 /// Part of Go's error for a check that is left to callers.
 const INVALID_URI: &str = "x509: cannot parse URI";
 
-#[test]
-fn mutated_inputs_are_read_as_go_reads_them() {
-    let go = std::env::var("GO").unwrap_or_else(|_| "go".to_owned());
-    let version = Command::new(&go).arg("version").output();
-    if !version.is_ok_and(|version| String::from_utf8_lossy(&version.stdout).contains(" go1.26")) {
-        pintle_skip::skip("install Go 1.26, or set GO");
-        return;
-    }
-
-    let rounds = std::env::var("GO_ROUNDS").unwrap_or_else(|_| ROUNDS.to_owned());
-    let output = Command::new(go)
-        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/formats"))
-        .env("CGO_ENABLED", "0")
-        .args(["run", "mutate.go", "samples.pem", &rounds])
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-
-    let lines = String::from_utf8_lossy(&output.stdout);
-    let differences: Vec<String> = lines.lines().filter_map(difference).collect();
-    assert!(lines.lines().count() > 1);
-    let first = &differences[..differences.len().min(20)];
-    assert!(first.is_empty(), "{} differences:\n{}", differences.len(), first.join("\n"));
-}
-
 fn difference(line: &str) -> Option<String> {
     let [format, input, expected] = line.splitn(3, '\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
     let bytes: Vec<u8> =
@@ -94,4 +69,33 @@ fn certificate(certificate: &Certificate) -> String {
         extensions.requires_policies,
         certificate.check_signature(&certificate.key).is_ok(),
     )
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn mutated_inputs_are_read_as_go_reads_them() {
+        let go = std::env::var("GO").unwrap_or_else(|_| "go".to_owned());
+        let version = Command::new(&go).arg("version").output();
+        if !version.is_ok_and(|version| String::from_utf8_lossy(&version.stdout).contains(" go1.26")) {
+            pintle_skip::skip("install Go 1.26, or set GO");
+            return;
+        }
+
+        let rounds = std::env::var("GO_ROUNDS").unwrap_or_else(|_| ROUNDS.to_owned());
+        let output = Command::new(go)
+            .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/formats"))
+            .env("CGO_ENABLED", "0")
+            .args(["run", "mutate.go", "samples.pem", &rounds])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
+        let lines = String::from_utf8_lossy(&output.stdout);
+        let differences: Vec<String> = lines.lines().filter_map(difference).collect();
+        assert!(lines.lines().count() > 1);
+        let first = &differences[..differences.len().min(20)];
+        assert!(first.is_empty(), "{} differences:\n{}", differences.len(), first.join("\n"));
+    }
 }

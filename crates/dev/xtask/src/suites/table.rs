@@ -1,6 +1,6 @@
 //! The one table that leads from paths to the long suites.
 //!
-//! A test that needs more than about 5 s of CPU time belongs into a module named `long`, which is in a suite by that name.
+//! A test that needs more than about 10 s of CPU time belongs into a module named `long`, which is in a suite by that name.
 
 use super::Step::{Program, Shape, Tests};
 use super::{Suite, benchmarks, chaos, cluster, simulation, soak};

@@ -9,7 +9,8 @@ pub(super) const TESTS_OF_THE_PROGRAM: &str =
 
 /// The other tests that start servers on the real clock.
 const TESTS_OF_SERVERS: &str = "binary_id(pintle::command) | package(pintle-testing) \
-    | package(pintle-example-operator) | binary_id(pintle-storage::integration) & test(/^etcd::/) \
+    | package(pintle-example-operator) \
+    | binary_id(pintle-storage::integration) & test(/^etcd::/) \
     | binary_id(pintle-raftstore::integration) - test(/^(log|store)::/)";
 
 /// What a test needs.

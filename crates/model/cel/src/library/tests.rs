@@ -136,32 +136,6 @@ fn hostile_expressions_are_stopped() {
     assert!(evaluate(&format!("{long} == ''")).unwrap_err().contains("the result is too long"));
 }
 
-/// Costs do not depend on how large the parts of lists are, and loops can double them in each step.
-#[test]
-fn values_that_grow_in_each_step_are_stopped() {
-    let steps = |start: &str, step: &str, end: &str| format!("{start}{}{end}", step.repeat(60));
-    for text in [
-        steps("[[1]]", ".map(x, x + x)", ".size() == 1"),
-        steps("[dyn(1)]", ".map(x, dyn([x, x]))", " == [1]"),
-        steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, [x].indexOf(x)) == []"),
-        steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, '%s'.format([x])) == []"),
-        steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([x]).flatten(99)) == []"),
-        steps("[[1]]", ".map(x, [x, x].flatten())", ".size() == 1"),
-        "lists.range(20000).map(i, 'aaaaaaaa'.replace('a', 'aaaaaaaaaa'.replace('a', 'aaaaaaaaaa'.replace('a', 'aaaaaaaaaa')))).size() == 1".to_owned(),
-        format!("'{}'.findAll('a.*b|a').size() == 1", "a".repeat(20_000)),
-    ] {
-        // The last comparison of two different lists may end early.
-        let result = evaluate(&text);
-        let is_stopped = result.as_ref().is_err_and(|error| error.contains("limit exceeded") || error.contains("type"));
-        assert!(is_stopped || result.as_deref() == Ok("false"), "{text}: {result:?}");
-    }
-
-    // Errors quote the beginning of large values.
-    let join = steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([dyn('a'), x]).join()) == []");
-    let error = evaluate(&join).unwrap_err();
-    assert!(error.starts_with("join: invalid input: [[[") && error.len() < 20_000, "{}", error.len());
-}
-
 #[test]
 fn values_and_types_that_are_nested_too_deeply_are_rejected() {
     let wrapped = |count: usize, step: &str| format!("[1]{}.size() == 1", step.repeat(count));
@@ -293,5 +267,35 @@ fn values_need_memory_while_they_are_kept_and_time_in_any_case() {
         if built.contains("split") {
             assert_eq!(run(false, &dropping), Err(Shortage(Need::Place)));
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    /// Costs do not depend on how large the parts of lists are, and loops can double them in each step.
+    #[test]
+    fn values_that_grow_in_each_step_are_stopped() {
+        let steps = |start: &str, step: &str, end: &str| format!("{start}{}{end}", step.repeat(60));
+        for text in [
+        steps("[[1]]", ".map(x, x + x)", ".size() == 1"),
+        steps("[dyn(1)]", ".map(x, dyn([x, x]))", " == [1]"),
+        steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, [x].indexOf(x)) == []"),
+        steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, '%s'.format([x])) == []"),
+        steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([x]).flatten(99)) == []"),
+        steps("[[1]]", ".map(x, [x, x].flatten())", ".size() == 1"),
+        "lists.range(20000).map(i, 'aaaaaaaa'.replace('a', 'aaaaaaaaaa'.replace('a', 'aaaaaaaaaa'.replace('a', 'aaaaaaaaaa')))).size() == 1".to_owned(),
+        format!("'{}'.findAll('a.*b|a').size() == 1", "a".repeat(20_000)),
+    ] {
+        // The last comparison of two different lists may end early.
+        let result = evaluate(&text);
+        let is_stopped = result.as_ref().is_err_and(|error| error.contains("limit exceeded") || error.contains("type"));
+        assert!(is_stopped || result.as_deref() == Ok("false"), "{text}: {result:?}");
+    }
+
+        // Errors quote the beginning of large values.
+        let join = steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([dyn('a'), x]).join()) == []");
+        let error = evaluate(&join).unwrap_err();
+        assert!(error.starts_with("join: invalid input: [[[") && error.len() < 20_000, "{}", error.len());
     }
 }

@@ -26,43 +26,6 @@ const NAMES: [&str; 4] = ["root", "ann", "bob", "eve"];
 const PASSWORDS: [&str; 2] = [PASSWORD, "other"];
 const KEYS: [&str; 6] = ["a", "b", "b\0", "c", "d", "e"];
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn random_calls_get_the_responses_of_etcd() {
-    let Ok(version) = etcd::version(&etcd::program()) else {
-        return pintle_skip::skip("etcd is not installed");
-    };
-    let is_old = version.split('.').map_while(|number| number.parse::<u32>().ok()).lt(REFERENCE);
-
-    let mut differences = Vec::new();
-    let count = std::env::var("PINTLE_TEST_AUTH_SEEDS");
-    for seed in count.map_or(crate::seeds(5), |count| 1..=count.parse().unwrap()) {
-        let directory = tempfile::TempDir::new().unwrap();
-        let url = format!("http://127.0.0.1:{}", free_ports(1).unwrap()[0]);
-        let mut command = etcd::single_member_command(directory.path(), &url);
-        command.args(["--bcrypt-cost=4", "--auth-token-ttl=100000", "--log-level=error"]);
-        let _etcd = Process::spawn(command, Log::named("etcd", directory.path())).unwrap();
-
-        let mut members = Members::start(1).await;
-        members.announce(0).await;
-        let anonymous = [Client::of(&members, 0), Client::new(url)];
-        eventually!(anonymous[1].send(&Call::new("KV/Range", get_all())).await).await;
-
-        let clients = ["anonymous", "stale"].into_iter().chain(NAMES).map(|name| (name, anonymous.clone()));
-        let node = members.node(0).clone();
-        let mut pair =
-            Pair { node, is_old, clients: clients.collect(), differences: Vec::new(), counts: [0; 2] };
-        pair.run(&mut Rng::new(seed)).await;
-
-        let [denied, others] = pair.counts;
-        println!("seed {seed}: compared {denied} denied and {others} other calls with etcd {version}");
-        // Later differences may only follow from the first.
-        differences.extend(pair.differences.iter().take(3).map(|text| format!("seed {seed}: {text}")));
-        assert!(denied > 100 && others > 100);
-        members.stop_all().await;
-    }
-    assert!(differences.is_empty(), "{}", differences.join("\n"));
-}
-
 /// Pintle and etcd, in this order.
 struct Pair {
     node: Node,
@@ -356,4 +319,46 @@ fn txn(rng: &mut Rng, levels: u32) -> pb::TxnRequest {
         requests.map(operation).collect()
     });
     pb::TxnRequest { compare: Vec::from_iter(rng.one_in(2).then_some(compare)), success, failure }
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn random_calls_get_the_responses_of_etcd() {
+        let Ok(version) = etcd::version(&etcd::program()) else {
+            return pintle_skip::skip("etcd is not installed");
+        };
+        let is_old = version.split('.').map_while(|number| number.parse::<u32>().ok()).lt(REFERENCE);
+
+        let mut differences = Vec::new();
+        let count = std::env::var("PINTLE_TEST_AUTH_SEEDS");
+        for seed in count.map_or(crate::seeds(5), |count| 1..=count.parse().unwrap()) {
+            let directory = tempfile::TempDir::new().unwrap();
+            let url = format!("http://127.0.0.1:{}", free_ports(1).unwrap()[0]);
+            let mut command = etcd::single_member_command(directory.path(), &url);
+            command.args(["--bcrypt-cost=4", "--auth-token-ttl=100000", "--log-level=error"]);
+            let _etcd = Process::spawn(command, Log::named("etcd", directory.path())).unwrap();
+
+            let mut members = Members::start(1).await;
+            members.announce(0).await;
+            let anonymous = [Client::of(&members, 0), Client::new(url)];
+            eventually!(anonymous[1].send(&Call::new("KV/Range", get_all())).await).await;
+
+            let clients =
+                ["anonymous", "stale"].into_iter().chain(NAMES).map(|name| (name, anonymous.clone()));
+            let node = members.node(0).clone();
+            let mut pair =
+                Pair { node, is_old, clients: clients.collect(), differences: Vec::new(), counts: [0; 2] };
+            pair.run(&mut Rng::new(seed)).await;
+
+            let [denied, others] = pair.counts;
+            println!("seed {seed}: compared {denied} denied and {others} other calls with etcd {version}");
+            // Later differences may only follow from the first.
+            differences.extend(pair.differences.iter().take(3).map(|text| format!("seed {seed}: {text}")));
+            assert!(denied > 100 && others > 100);
+            members.stop_all().await;
+        }
+        assert!(differences.is_empty(), "{}", differences.join("\n"));
+    }
 }

@@ -201,24 +201,6 @@ async fn an_object_can_be_marked_for_deletion_at_each_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leases_are_limited_by_size_and_short_ones_still_work() {
-    let members = with_users(Members::start(1).await).await;
-    let blue = members.node(0).for_user("blue".into());
-    put_tenant(members.node(0), "blue", 1000, 0).await;
-
-    let grant = async |_| _ = blue.lease_grant(86_400, 0).await.unwrap();
-    stream::iter(0..8192).for_each_concurrent(32, &grant).await;
-    assert!(matches!(
-        blue.lease_grant(86_400, 0).await,
-        Err(NodeError::AtLimit { limit: Limit::Leases, .. })
-    ));
-    blue.lease_grant(15, 0).await.unwrap();
-
-    put_tenant(members.node(0), "blue", 500_000_000, 0).await;
-    grant(0).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_closed_tenant_is_denied_whatever_its_roles_are() {
     let members = with_users(Members::start(1).await).await;
     members.node(0).put(pb::PutRequest { key: closed_key("blue"), ..Default::default() }).await.unwrap();
@@ -384,4 +366,26 @@ async fn a_new_user_of_a_tenant_sees_nothing_of_the_former_one() {
     let read =
         node.for_user("blue".into()).range(&pb::RangeRequest { revision, ..get("/blue/secret") }).await;
     assert!(matches!(read, Err(NodeError::Storage(Error::Compacted { .. }))), "{read:?}");
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn leases_are_limited_by_size_and_short_ones_still_work() {
+        let members = with_users(Members::start(1).await).await;
+        let blue = members.node(0).for_user("blue".into());
+        put_tenant(members.node(0), "blue", 1000, 0).await;
+
+        let grant = async |_| _ = blue.lease_grant(86_400, 0).await.unwrap();
+        stream::iter(0..8192).for_each_concurrent(32, &grant).await;
+        assert!(matches!(
+            blue.lease_grant(86_400, 0).await,
+            Err(NodeError::AtLimit { limit: Limit::Leases, .. })
+        ));
+        blue.lease_grant(15, 0).await.unwrap();
+
+        put_tenant(members.node(0), "blue", 500_000_000, 0).await;
+        grant(0).await;
+    }
 }
