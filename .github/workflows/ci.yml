@@ -30,12 +30,12 @@ jobs:
         # The long tests run at night, and on request.
         arguments: >-
           ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
-          && '["--long tests", "--long install", "--long simulation", "--long chaos", "--long soak", "--long differences", "--long benchmarks", "--long fuzzing"]'
-          || '["--without-cluster"]') }}
+          && '["--suite all --without cluster", "--long tests", "--long install", "--long simulation", "--long chaos", "--long soak", "--long differences", "--long benchmarks", "--long fuzzing"]'
+          || '["--without cluster"]') }}
     steps:
       - uses: actions/checkout@v5
         with:
-          # Upgrade tests build earlier releases.
+          # The long tests build earlier releases.
           fetch-depth: 0
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2

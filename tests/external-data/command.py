@@ -40,7 +40,7 @@ def prepare(args: argparse.Namespace) -> None:
     if not (args.output / openapi.V2).exists():
         print("missing    OpenAPI documents: add --kube-apiserver, or their tests are skipped")
     print("\nRun the tests with:")
-    print(f"    PINTLE_EXTERNAL_DATA={shlex.quote(str(args.output.resolve()))} cargo tests --all")
+    print(f"    PINTLE_EXTERNAL_DATA={shlex.quote(str(args.output.resolve()))} cargo verify --all")
 
 
 def parse_args() -> argparse.Namespace:

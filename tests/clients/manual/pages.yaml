@@ -54,7 +54,7 @@ testing_operators:
   page: docs/start/testing-operators.md
   replace: {go test ./...: "sh -c '$KUBEBUILDER_ASSETS/kube-apiserver --version'"}
   setup: [*project]
-  skip: {cargo tests: "`cargo tests --all` runs the example"}
+  skip: {cargo tests: "`cargo verify --all` runs the example"}
 
 api_faults:
   page: docs/start/api-faults.md
@@ -167,7 +167,7 @@ chaos_testing:
   before:
     pintle dev status: [retry grep "is ready again" .pintle/cluster/faults.log]
     --fault-log: [retry grep "apiserver-2 is ready again" .pintle/cluster/faults.log]
-  skip: {pintle-chaos control-plane: "`cargo verify` runs it"}
+  skip: {pintle-chaos control-plane: the suite chaos runs it}
   check: [grep longestGap run.json]
 
 disk_damage:
