@@ -18,12 +18,14 @@ fn disarm(world: &mut World, through: Address, alarm: Alarm) -> bool {
     world.call(through, async move |node| node.disarm(alarm).await).unwrap()
 }
 
-async fn write_until_rejected(node: Node) -> NodeError {
-    loop {
+/// Returns `None` if it is not rejected long after the alarm.
+async fn write_until_rejected(node: Node) -> Option<NodeError> {
+    for _ in 0..30 {
         if let Err(error) = node.put(PutRequest { key: "key".into(), ..PutRequest::default() }).await {
-            return error;
+            return Some(error);
         }
     }
+    None
 }
 
 #[test]
@@ -38,7 +40,7 @@ fn no_write_follows_an_alarm_in_the_log() {
         world.advance(Duration::from_millis(delay));
         world.call(follower, async move |node| node.raise_alarm(alarm).await).unwrap();
         for writer in writers {
-            assert_eq!(world.finish(writer), CORRUPT);
+            assert_eq!(world.finish(writer), Some(CORRUPT));
         }
 
         world.settle();
