@@ -39,11 +39,6 @@ impl InProcessTransport {
         self.0.write().cut.extend([(one, other), (other, one)]);
     }
 
-    /// Blocks the connections that one member opens to another. Those in the other direction still work.
-    pub fn cut_one_way(&self, from: u64, to: u64) {
-        self.0.write().cut.insert((from, to));
-    }
-
     /// Removes all blocks.
     pub fn heal(&self) {
         self.0.write().cut.clear();

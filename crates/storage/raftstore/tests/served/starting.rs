@@ -1,12 +1,16 @@
-//! Streams on a member that is starting. etcd's Go client opens a stream again after the code `Unavailable`, unless
+//! A member that is starting. etcd's Go client opens a stream again after the code `Unavailable`, unless
 //! the message is `etcdserver: no leader`.
 
 use super::members::{Members, Setup, wait_listening};
+use crate::fixtures::options;
 use futures_util::stream;
+use pintle_raftstore::node::{Node, Options, StartError};
+use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
+use std::fs;
 use std::time::Duration;
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
@@ -53,4 +57,25 @@ async fn only_a_member_that_has_served_ends_streams_for_lack_of_a_leader() {
     members.stop(1).await;
     let status = eventually!(rejections(&url).await.pop()).await;
     assert_eq!(status.message(), NO_LEADER);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_has_restarted_itself_founds_no_cluster() {
+    let mut members = Members::start(1).await;
+    members.announce(0).await;
+    members.stop(0).await;
+    let path = members.path(0);
+    fs::remove_dir_all(&path).unwrap();
+
+    let start_error = async || {
+        let options = Options { is_restarted: true, ..options(&path, 0, members.peer_urls()) };
+        Node::start(options, &GrpcTransport::new(PeerTls::default()).unwrap()).await.unwrap_err()
+    };
+
+    assert!(matches!(start_error().await, StartError::Waiting(_)));
+    assert!(!path.exists());
+
+    fs::create_dir(&path).unwrap();
+    assert!(matches!(start_error().await, StartError::Waiting(_)));
+    assert_eq!(crate::files_below(&path), [path.join("lock")]);
 }
