@@ -11,7 +11,7 @@ const TOLERANCE: f64 = 1.05;
 /// The count of a list varies by 5 % between runs.
 const LIST_TOLERANCE: f64 = 1.15;
 const HEADER: &str = "# Instructions per operation of a debug build on x86-64, with CARGO_INCREMENTAL=0.\n\
-    # `cargo verify` fails at 5 % more, or 15 % for a list. `cargo xtask instructions --record` writes this file.\n";
+    # The long suite `instructions` fails at 5 % more, or 15 % for a list. `cargo xtask instructions --record` writes this file.\n";
 
 /// Instructions by the name of a row.
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! Tests of `pintle-load soak` with a server. They are too short for a trend: `cargo verify` has a stage for that.
+//! Tests of `pintle-load soak` with a server. They are too short for a trend: the long suite `soak` judges that.
 
 use crate::load;
 use pintle_meta::value::parse;

@@ -1,4 +1,4 @@
-//! A soak test that runs out of time says how far it came, and does not pass. `cargo verify` has a whole run.
+//! A soak test that runs out of time says how far it came, and does not pass. The long suite `soak` has a whole run.
 
 use std::process::Command;
 

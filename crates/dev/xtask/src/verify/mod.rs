@@ -29,6 +29,7 @@ pub(crate) use gate::Gate;
 
 /// A filter of nextest that matches every test.
 const ALL_TESTS: &str = "all()";
+const ALL_SUITES: &str = "all";
 const TEST_ADVICE: &str = "run a failed test alone with `cargo verify NAME`";
 
 /// Flags of `cargo verify`.
@@ -42,13 +43,13 @@ pub(crate) struct Args {
     /// Run what CI runs: all checks, both tiers, and the one long suite that the commit chooses
     #[arg(long)]
     all: bool,
-    /// Never let the commit choose this suite, for a machine that can't run it
-    #[arg(long, value_name = "SUITE", requires = "all", value_parser = suite_names())]
+    /// Leave this suite out of `--all` or `--suite all`, on a machine that can't run it
+    #[arg(long, value_name = "SUITE", value_parser = suite_names(), hide_possible_values = true)]
     without: Vec<String>,
     /// Run only this tier
     #[arg(long)]
     tier: Option<Tier>,
-    /// Run only these long suites
+    /// Run only these long suites, or `all` of them
     #[arg(long, num_args = 1.., value_parser = suite_names(), hide_possible_values = true)]
     suite: Vec<String>,
     /// Run only the tests whose names contain one of these texts, such as watches::
@@ -59,7 +60,7 @@ pub(crate) struct Args {
 }
 
 fn suite_names() -> PossibleValuesParser {
-    PossibleValuesParser::new(SUITES.iter().map(|suite| suite.name))
+    PossibleValuesParser::new(SUITES.iter().map(|suite| suite.name).chain([ALL_SUITES]))
 }
 
 /// What a run has to show.
@@ -75,16 +76,23 @@ enum Scope<'a> {
 
 impl Args {
     fn scope(&self, seed: u64) -> Result<Scope<'_>, Failure> {
+        let has = |names: &[String], suite: &Suite| {
+            names.iter().any(|name| name == suite.name || name == ALL_SUITES)
+        };
+        let allowed = SUITES.iter().filter(|suite| !has(&self.without, suite));
+
         if self.all {
-            let allowed = SUITES.iter().filter(|suite| !self.without.iter().any(|name| name == suite.name));
             return suites::choose(&Vec::from_iter(allowed), seed).map(Scope::All);
         }
         if let Some(tier) = self.tier {
             return Ok(Scope::Tier(tier));
         }
         if !self.suite.is_empty() {
-            let named = SUITES.iter().filter(|suite| self.suite.iter().any(|name| name == suite.name));
-            return Ok(Scope::Suites(named.collect()));
+            let named = Vec::from_iter(allowed.filter(|suite| has(&self.suite, suite)));
+            if named.is_empty() {
+                return Err(Failure::Found("--without leaves no suite".to_owned()));
+            }
+            return Ok(Scope::Suites(named));
         }
         if !self.names.is_empty() {
             return Ok(Scope::Names(&self.names));
