@@ -31,7 +31,8 @@ impl Cluster {
         ];
         let servers: Vec<_> =
             (0..2).map(|_| Apiserver::start(&flags.each_ref().map(String::as_str))).collect();
-        let cluster = Cluster { servers, balancer: Balancer::start().await, _storage: storage, directory };
+        let balancer = Balancer::start([127, 0, 0, 1], &[]).await.unwrap();
+        let cluster = Cluster { servers, balancer, _storage: storage, directory };
 
         for server in &cluster.servers {
             until_ready(&cluster.client_of(server.address()).await).await;

@@ -5,9 +5,11 @@ use crate::Outcome;
 use crate::failure::Failure;
 use crate::program;
 use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-/// Arguments of cargo for the examples in doc comments. Only these packages have any.
+/// Arguments of cargo for the examples in doc comments.
 pub(super) const DOC_TESTS: &str = "test --quiet --no-default-features --workspace --doc";
 
 /// Builds all programs and tests with clippy as the compiler, and returns the number of its warnings.
@@ -20,27 +22,32 @@ pub(super) fn all_targets(gate: &Gate) -> Result<usize, Failure> {
     let mut cargo = gate.cargo(
         "build --locked --keep-going --no-default-features --workspace --all-targets --message-format=json",
     );
-    let output = program::output(cargo.stderr(Stdio::inherit()))?;
+    let mut child = cargo.stdout(Stdio::piped()).spawn().map_err(|error| program::failure(&cargo, error))?;
+    let printed = print_diagnostics(BufReader::new(child.stdout.take().expect("it is a pipe")));
 
-    let diagnostics = diagnostics(&output.stdout)?;
-    diagnostics.iter().for_each(|diagnostic| eprint!("{diagnostic}"));
-    if !output.status.success() {
-        return Err(program::failure(&cargo, format!("failed: {}", output.status)));
+    let status = child.wait().map_err(|error| program::failure(&cargo, error))?;
+    if !status.success() {
+        return Err(program::failure(&cargo, format!("failed: {status}")));
     }
-    Ok(diagnostics.len())
+    printed
 }
 
-/// The messages of the compiler in cargo's output. A library and its tests have the same ones, which count once.
-fn diagnostics(output: &[u8]) -> Result<BTreeSet<String>, Failure> {
-    let mut diagnostics = BTreeSet::new();
-    for line in output.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
-        let message = pintle_meta::value::parse(line)
-            .map_err(|error| Failure::Found(format!("cargo has printed a line that is no JSON: {error}")))?;
-        if message.text_at(&["reason"]) == "compiler-message" {
-            diagnostics.insert(message.text_at(&["message", "rendered"]).to_owned());
+/// Prints the messages of the compiler as cargo reports them, and returns their number. A library and its tests have the
+/// same ones, which count once.
+fn print_diagnostics(output: impl BufRead) -> Result<usize, Failure> {
+    let unreadable = |error: &dyn Display| Failure::Found(format!("can't read the output of cargo: {error}"));
+
+    let mut printed = BTreeSet::new();
+    for line in output.lines() {
+        let line = line.map_err(|error| unreadable(&error))?;
+        let message = pintle_meta::value::parse(line.as_bytes()).map_err(|error| unreadable(&error))?;
+
+        let text = message.text_at(&["message", "rendered"]);
+        if message.text_at(&["reason"]) == "compiler-message" && printed.insert(text.to_owned()) {
+            eprint!("{text}");
         }
     }
-    Ok(diagnostics)
+    Ok(printed.len())
 }
 
 /// Runs `cargo tests`. Its tests find no program but `pintle`, and no data outside of the repository. So a test that
@@ -63,6 +70,6 @@ mod tests {
 {"reason":"compiler-artifact","fresh":true}
 {"reason":"compiler-message","message":{"rendered":"warning: unused\n"}}
 "#;
-        assert_eq!(diagnostics(output).unwrap(), BTreeSet::from(["warning: unused\n".to_owned()]));
+        assert_eq!(print_diagnostics(&output[..]).unwrap(), 1);
     }
 }
