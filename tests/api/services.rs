@@ -75,53 +75,6 @@ fn node_port(name: &str) -> Json {
 }
 
 #[tokio::test]
-async fn api_servers_allocate_unique_addresses_and_ports_and_release_them() {
-    let cluster = Cluster::start().await;
-    // The second round needs all addresses and ports that the first one has released.
-    for _ in 0..2 {
-        let mut tasks = tokio::task::JoinSet::new();
-        for (index, mut client) in cluster.clients().await.into_iter().enumerate() {
-            tasks.spawn(async move {
-                let mut created = Vec::new();
-                // Three clients compete for each name.
-                for number in (0..PORTS).filter(|number| number % 2 == index / 3) {
-                    created.push(create(&mut client, &format!("s{number}")).await);
-                }
-                created
-            });
-        }
-        let created: Vec<u16> = tasks.join_all().await.into_iter().flatten().collect();
-        assert_eq!(created.iter().filter(|status| **status == 201).count(), PORTS, "{created:?}");
-
-        let services = cluster.list(SERVICES).await;
-        let distinct = |member: fn(&Value) -> &Value| {
-            services.iter().map(|service| json_text(member(service))).collect::<BTreeSet<_>>().len()
-        };
-        assert_eq!(services.len(), PORTS + 1, "including the service `kubernetes`");
-        assert_eq!(distinct(|service| &service["spec"]["clusterIP"]), PORTS + 1);
-        assert_eq!(distinct(|service| &service.items_at(&["spec", "ports"])[0]["nodePort"]), PORTS + 1);
-
-        let in_use: BTreeSet<&str> =
-            services.iter().map(|service| service.text_at(&["spec", "clusterIP"])).collect();
-        let addresses = cluster.list(ADDRESSES).await;
-        assert_eq!(addresses.iter().map(|address| address.name()).collect::<BTreeSet<_>>(), in_use);
-
-        let mut client = cluster.apiservers[1].connect(Protocol::H2).await;
-        let (status, full) = send(&mut client, "POST", SERVICES, &node_port("more")).await;
-        assert_eq!(status, 500, "{full:?}");
-        let message = full.text_at(&["message"]);
-        assert!(message.contains("failed to allocate a nodePort: range is full"), "{full:?}");
-
-        for number in 0..PORTS {
-            let (status, gone) = send(&mut client, "DELETE", &format!("{SERVICES}/s{number}"), "").await;
-            assert_eq!((status, gone.kind()), (200, "Service"), "{gone:?}");
-        }
-        assert_eq!(cluster.list(ADDRESSES).await.len(), 1);
-    }
-    cluster.storage.stop().await;
-}
-
-#[tokio::test]
 async fn rejected_service_releases_its_address_and_port() {
     let cluster = Cluster::start().await;
     let mut clients = cluster.clients().await;
@@ -207,4 +160,55 @@ async fn existing_cluster_can_become_dual_stack() {
         assert_eq!(list["items"].as_list().unwrap().len(), addresses, "{list:?}");
     }
     dual.stop().await;
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn api_servers_allocate_unique_addresses_and_ports_and_release_them() {
+        let cluster = Cluster::start().await;
+        // The second round needs all addresses and ports that the first one has released.
+        for _ in 0..2 {
+            let mut tasks = tokio::task::JoinSet::new();
+            for (index, mut client) in cluster.clients().await.into_iter().enumerate() {
+                tasks.spawn(async move {
+                    let mut created = Vec::new();
+                    // Three clients compete for each name.
+                    for number in (0..PORTS).filter(|number| number % 2 == index / 3) {
+                        created.push(create(&mut client, &format!("s{number}")).await);
+                    }
+                    created
+                });
+            }
+            let created: Vec<u16> = tasks.join_all().await.into_iter().flatten().collect();
+            assert_eq!(created.iter().filter(|status| **status == 201).count(), PORTS, "{created:?}");
+
+            let services = cluster.list(SERVICES).await;
+            let distinct = |member: fn(&Value) -> &Value| {
+                services.iter().map(|service| json_text(member(service))).collect::<BTreeSet<_>>().len()
+            };
+            assert_eq!(services.len(), PORTS + 1, "including the service `kubernetes`");
+            assert_eq!(distinct(|service| &service["spec"]["clusterIP"]), PORTS + 1);
+            assert_eq!(distinct(|service| &service.items_at(&["spec", "ports"])[0]["nodePort"]), PORTS + 1);
+
+            let in_use: BTreeSet<&str> =
+                services.iter().map(|service| service.text_at(&["spec", "clusterIP"])).collect();
+            let addresses = cluster.list(ADDRESSES).await;
+            assert_eq!(addresses.iter().map(|address| address.name()).collect::<BTreeSet<_>>(), in_use);
+
+            let mut client = cluster.apiservers[1].connect(Protocol::H2).await;
+            let (status, full) = send(&mut client, "POST", SERVICES, &node_port("more")).await;
+            assert_eq!(status, 500, "{full:?}");
+            let message = full.text_at(&["message"]);
+            assert!(message.contains("failed to allocate a nodePort: range is full"), "{full:?}");
+
+            for number in 0..PORTS {
+                let (status, gone) = send(&mut client, "DELETE", &format!("{SERVICES}/s{number}"), "").await;
+                assert_eq!((status, gone.kind()), (200, "Service"), "{gone:?}");
+            }
+            assert_eq!(cluster.list(ADDRESSES).await.len(), 1);
+        }
+        cluster.storage.stop().await;
+    }
 }

@@ -6,7 +6,7 @@
 //! Apiserver   `pintle apiserver` with the flags of the test
 //! Cluster     an Apiserver and a connection of its administrator
 //! member      members of a storage cluster, each a process, and `pintle ctl`
-//! Balancer    TCP load balancer for several servers
+//! Relay       TCP relay, or load balancer for several servers
 //! Etcd        real etcd, when installed
 //! ControlPlane  kubeadm's control plane, of Pintle and the stock programs
 //! KubeadmNode  control plane node with kubeadm's manifests, and a stand-in for its kubelet
@@ -57,7 +57,7 @@ pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::{Directory, files_contain};
 pub use kubeadm_node::KubeadmNode;
 pub use kubectl::{Kubectl, KubectlOutput};
-pub use pintle_launcher::Relay as Balancer;
+pub use pintle_launcher::Relay;
 pub use pintle_skip::{external_data, is_long_run, skip};
 pub use released::released;
 pub use routes::Route;

@@ -1,4 +1,4 @@
-//! The storage of a server whose test does not choose one. With `cargo tests --shape`, it is that of a production cluster,
+//! The storage of a server whose test does not choose one. In the long suite `shapes`, it is that of a production cluster,
 //! with TLS and encryption at rest. So each test also shows that its feature works there.
 
 use crate::binary::pintle;

@@ -169,21 +169,6 @@ async fn unread_request_body_does_not_truncate_the_response() {
     victim.assert_healthy().await;
 }
 
-#[tokio::test]
-async fn request_whose_body_never_arrives_returns_504() {
-    let impatient = Apiserver::ready(&[MEMORY, "--request-timeout=1s"]).await;
-    let patient = Apiserver::ready(&[MEMORY, "--request-timeout=1h"]).await;
-    let default = Apiserver::ready(&[MEMORY]).await;
-
-    // Only one limit of each case is shorter than the test waits. That of 34 s does not apply to a collection.
-    tokio::join!(
-        delete_times_out(&impatient, format!("{CONFIG_MAPS}?timeout=1h")),
-        delete_times_out(&patient, format!("{CONFIG_MAPS}?timeout=1s")),
-        delete_times_out(&patient, format!("{CONFIG_MAPS}/one?timeout=1h")),
-        delete_times_out(&default, format!("{CONFIG_MAPS}?timeout=1h")),
-    );
-}
-
 /// Sends a delete without its body on both protocols, and expects 504.
 async fn delete_times_out(server: &Apiserver, target: String) {
     let mut http1 = server.tls("http/1.1").await;
@@ -228,4 +213,23 @@ async fn idle_connections_use_little_memory() {
     }
     drop(idle);
     victim.assert_healthy().await;
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn request_whose_body_never_arrives_returns_504() {
+        let impatient = Apiserver::ready(&[MEMORY, "--request-timeout=1s"]).await;
+        let patient = Apiserver::ready(&[MEMORY, "--request-timeout=1h"]).await;
+        let default = Apiserver::ready(&[MEMORY]).await;
+
+        // Only one limit of each case is shorter than the test waits. That of 34 s does not apply to a collection.
+        tokio::join!(
+            delete_times_out(&impatient, format!("{CONFIG_MAPS}?timeout=1h")),
+            delete_times_out(&patient, format!("{CONFIG_MAPS}?timeout=1s")),
+            delete_times_out(&patient, format!("{CONFIG_MAPS}/one?timeout=1h")),
+            delete_times_out(&default, format!("{CONFIG_MAPS}?timeout=1h")),
+        );
+    }
 }

@@ -143,38 +143,42 @@ async fn start_without_storage_fails_the_checks_that_need_it() {
     with_grace_period.stop().await;
 }
 
-/// The server must not wait for the reader of its log: its threads would stop one after the other.
-#[tokio::test]
-async fn requests_are_served_while_nobody_reads_the_log() {
-    let directory = Directory::new();
-    let mut server = Command::new(pintle_tests::pintle());
-    server.args(["apiserver", "--bind-address=127.0.0.1", "--secure-port=0", "--v=4", MEMORY]);
-    server.args(["--advertise-address=127.0.0.1", "--shutdown-delay-duration=1h"]);
-    server.arg(directory.write_flag("--token-auth-file", "t", "a-token-for-tests,a,1,system:masters\n"));
-    server.arg(format!("--cert-dir={}", directory.path().display())).stderr(Stdio::piped());
+mod long {
+    use super::*;
 
-    let mut server = server.spawn().unwrap();
-    let mut log = BufReader::new(server.stderr.take().unwrap()).lines();
-    let address = log.find_map(|line| Some(line.unwrap().split_once("listening address=")?.1.to_owned()));
-    let address = address.unwrap().trim().parse().unwrap();
+    /// The server must not wait for the reader of its log: its threads would stop one after the other.
+    #[tokio::test]
+    async fn requests_are_served_while_nobody_reads_the_log() {
+        let directory = Directory::new();
+        let mut server = Command::new(pintle_tests::pintle());
+        server.args(["apiserver", "--bind-address=127.0.0.1", "--secure-port=0", "--v=4", MEMORY]);
+        server.args(["--advertise-address=127.0.0.1", "--shutdown-delay-duration=1h"]);
+        server.arg(directory.write_flag("--token-auth-file", "t", "a-token-for-tests,a,1,system:masters\n"));
+        server.arg(format!("--cert-dir={}", directory.path().display())).stderr(Stdio::piped());
 
-    pintle_testkit::process::signal(server.id(), pintle_launcher::Signal::TERM);
-    let certificate = directory.path().join("apiserver.crt");
-    let mut client = Connection::to(address, &certificate, Protocol::H2).await.unwrap();
+        let mut server = server.spawn().unwrap();
+        let mut log = BufReader::new(server.stderr.take().unwrap()).lines();
+        let address = log.find_map(|line| Some(line.unwrap().split_once("listening address=")?.1.to_owned()));
+        let address = address.unwrap().trim().parse().unwrap();
 
-    // Each of these failures is logged. A pipe holds 64 KiB.
-    let begun = Instant::now();
-    let mut failed = 0;
-    while failed < 2000 {
-        failed += u32::from(client.get("/readyz", &[("authorization", TOKEN)]).await.status == 500);
+        pintle_testkit::process::signal(server.id(), pintle_launcher::Signal::TERM);
+        let certificate = directory.path().join("apiserver.crt");
+        let mut client = Connection::to(address, &certificate, Protocol::H2).await.unwrap();
+
+        // Each of these failures is logged. A pipe holds 64 KiB.
+        let begun = Instant::now();
+        let mut failed = 0;
+        while failed < 2000 {
+            failed += u32::from(client.get("/readyz", &[("authorization", TOKEN)]).await.status == 500);
+        }
+
+        // The check fails after two minutes, which a busy machine may have needed.
+        let reply = client.get("/livez/log", &[("authorization", TOKEN)]).await;
+        let check = reply.text();
+        assert!(check == "ok" || begun.elapsed() > Duration::from_secs(100), "{check}");
+
+        server.kill().unwrap();
+        server.wait().unwrap();
+        drop(log);
     }
-
-    // The check fails after two minutes, which a busy machine may have needed.
-    let reply = client.get("/livez/log", &[("authorization", TOKEN)]).await;
-    let check = reply.text();
-    assert!(check == "ok" || begun.elapsed() > Duration::from_secs(100), "{check}");
-
-    server.kill().unwrap();
-    server.wait().unwrap();
-    drop(log);
 }

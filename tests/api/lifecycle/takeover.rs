@@ -8,7 +8,7 @@ use pintle_meta::value::parse;
 use pintle_testkit::eventually;
 use pintle_testkit::pki::Subject;
 use pintle_tests::{
-    Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, was_not_processed,
+    Apiserver, Connection, Directory, Protocol, Relay, TOKEN, member, request, was_not_processed,
 };
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -23,62 +23,6 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 /// Watches on the server that is stopped.
 const WATCHES: usize = 300;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn another_server_takes_over_without_a_failed_request() {
-    let directory = Directory::new();
-    let signed = Subject::hosts(&["127.0.0.1"]).self_signed();
-    let certificate = directory.write("server.crt", &signed.certificate);
-    let key = directory.write("server.key", &signed.key);
-    let (storage, _member) = member::start_single(&directory).await;
-    let flags = [
-        storage.etcd_servers(),
-        format!("--tls-cert-file={}", certificate.display()),
-        format!("--tls-private-key-file={}", key.display()),
-        "--shutdown-delay-duration=6s".to_owned(),
-        // Only an upper limit: at least 200 watches end each second.
-        "--shutdown-watch-termination-grace-period=60s".to_owned(),
-        // A starved storage member must not take the remaining server out of the load balancer.
-        "--etcd-healthcheck-timeout=1m".to_owned(),
-        "--etcd-readycheck-timeout=1m".to_owned(),
-    ];
-    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
-    let first = Apiserver::start(&flags);
-    let second = Apiserver::start(&flags);
-
-    let balancer = Arc::new(Balancer::start([127, 0, 0, 1], &[]).await.unwrap());
-    let mut probes = JoinSet::new();
-    for server in [first.address(), second.address()] {
-        probes.spawn(probe(Arc::clone(&balancer), server, certificate.clone()));
-    }
-    for server in [&first, &second] {
-        until_ready(server.address(), &certificate).await;
-    }
-    // The probes may not have seen yet that the servers are ready.
-    eventually!(Connection::to(balancer.address(), &certificate, Protocol::H2).await.is_ok()).await;
-
-    let (_connection, watches) = watch(first.address(), &certificate).await;
-    let written = Arc::new(AtomicU32::new(0));
-    let mut writers = JoinSet::new();
-    for (writer, protocol) in Protocol::ALL.into_iter().cycle().take(8).enumerate() {
-        let address = balancer.address();
-        let certificate = certificate.clone();
-        writers.spawn(write(address, certificate, protocol, writer, Arc::clone(&written)));
-    }
-
-    wait_for_writes(&written).await;
-    first.terminate();
-    let (status, log) = first.ended().await;
-    assert_eq!(status, Some(0), "{log}");
-    wait_for_writes(&written).await;
-
-    // A failed request has ended its writer.
-    if let Some(failed) = writers.try_join_next() {
-        failed.unwrap();
-    }
-    assert_eq!(watches.join_all().await.len(), WATCHES);
-    second.stop().await;
-}
-
 /// Waits until each writer has had time for some writes.
 async fn wait_for_writes(writes: &AtomicU32) {
     let goal = writes.load(Ordering::Relaxed) + 200;
@@ -86,7 +30,7 @@ async fn wait_for_writes(writes: &AtomicU32) {
 }
 
 /// Adds a server to the load balancer while `/readyz` succeeds.
-async fn probe(balancer: Arc<Balancer>, server: SocketAddr, certificate: PathBuf) {
+async fn probe(balancer: Arc<Relay>, server: SocketAddr, certificate: PathBuf) {
     let mut is_listed = false;
     loop {
         let is_ready = match Connection::to(server, &certificate, Protocol::H1).await {
@@ -165,4 +109,64 @@ async fn watch(server: SocketAddr, certificate: &Path) -> (Connection, JoinSet<(
         });
     }
     (client, watches)
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn another_server_takes_over_without_a_failed_request() {
+        let directory = Directory::new();
+        let signed = Subject::hosts(&["127.0.0.1"]).self_signed();
+        let certificate = directory.write("server.crt", &signed.certificate);
+        let key = directory.write("server.key", &signed.key);
+        let (storage, _member) = member::start_single(&directory).await;
+        let flags = [
+            storage.etcd_servers(),
+            format!("--tls-cert-file={}", certificate.display()),
+            format!("--tls-private-key-file={}", key.display()),
+            "--shutdown-delay-duration=6s".to_owned(),
+            // Only an upper limit: at least 200 watches end each second.
+            "--shutdown-watch-termination-grace-period=60s".to_owned(),
+            // A starved storage member must not take the remaining server out of the load balancer.
+            "--etcd-healthcheck-timeout=1m".to_owned(),
+            "--etcd-readycheck-timeout=1m".to_owned(),
+        ];
+        let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+        let first = Apiserver::start(&flags);
+        let second = Apiserver::start(&flags);
+
+        let balancer = Arc::new(Relay::start([127, 0, 0, 1], &[]).await.unwrap());
+        let mut probes = JoinSet::new();
+        for server in [first.address(), second.address()] {
+            probes.spawn(probe(Arc::clone(&balancer), server, certificate.clone()));
+        }
+        for server in [&first, &second] {
+            until_ready(server.address(), &certificate).await;
+        }
+        // The probes may not have seen yet that the servers are ready.
+        eventually!(Connection::to(balancer.address(), &certificate, Protocol::H2).await.is_ok()).await;
+
+        let (_connection, watches) = watch(first.address(), &certificate).await;
+        let written = Arc::new(AtomicU32::new(0));
+        let mut writers = JoinSet::new();
+        for (writer, protocol) in Protocol::ALL.into_iter().cycle().take(8).enumerate() {
+            let address = balancer.address();
+            let certificate = certificate.clone();
+            writers.spawn(write(address, certificate, protocol, writer, Arc::clone(&written)));
+        }
+
+        wait_for_writes(&written).await;
+        first.terminate();
+        let (status, log) = first.ended().await;
+        assert_eq!(status, Some(0), "{log}");
+        wait_for_writes(&written).await;
+
+        // A failed request has ended its writer.
+        if let Some(failed) = writers.try_join_next() {
+            failed.unwrap();
+        }
+        assert_eq!(watches.join_all().await.len(), WATCHES);
+        second.stop().await;
+    }
 }

@@ -98,36 +98,6 @@ async fn requests_are_counted_by_verb_scope_and_code() {
 }
 
 #[tokio::test]
-async fn random_requests_create_no_series() {
-    let server = Apiserver::in_memory(&[]).await;
-    let mut client = server.connect(Protocol::H2).await;
-    let seed = pintle_skip::seed();
-    let mut random = StdRng::seed_from_u64(seed);
-    let requests_per_round = if pintle_skip::is_long_run() { 10_000 } else { 1_000 };
-
-    // A label that is taken from the request adds series in every round. Other series appear once: with the first
-    // request of their kind, or whenever a background loop first reports.
-    let mut known = Scrape::of(&server).await.series();
-    for round in 1.. {
-        for _ in 0..requests_per_round {
-            let path = path(&mut random);
-            let agent = word(&mut random);
-            let headers = [("authorization", TOKEN), ("user-agent", agent.as_str())];
-            client.send(request("GET", &path, &headers, "")).await.unwrap();
-        }
-
-        let series = Scrape::of(&server).await.series();
-        let new: Vec<_> = series.difference(&known).collect();
-        if new.is_empty() {
-            break;
-        }
-        assert!(round < 10, "seed {seed}: each of {round} rounds has added series, the last one {new:?}");
-        known = series;
-    }
-    server.stop().await;
-}
-
-#[tokio::test]
 async fn metrics_of_watches_are_those_of_the_version() {
     for (version, is_revised) in [("1.36", false), ("1.37", true)] {
         let server = Apiserver::in_memory(&[&format!("--emulated-version={version}")]).await;
@@ -235,4 +205,38 @@ async fn metrics_are_protected_and_can_be_reset() {
     assert_eq!(scrape.sum("authorization_attempts_total", &allowed), 1.0);
     assert!(scrape.sum("apiserver_storage_objects", &[("resource", "namespaces")]) >= 4.0, "gauges stay");
     server.stop().await;
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn random_requests_create_no_series() {
+        let server = Apiserver::in_memory(&[]).await;
+        let mut client = server.connect(Protocol::H2).await;
+        let seed = pintle_skip::seed();
+        let mut random = StdRng::seed_from_u64(seed);
+        let requests_per_round = if pintle_skip::is_long_run() { 10_000 } else { 1_000 };
+
+        // A label that is taken from the request adds series in every round. Other series appear once: with the first
+        // request of their kind, or whenever a background loop first reports.
+        let mut known = Scrape::of(&server).await.series();
+        for round in 1.. {
+            for _ in 0..requests_per_round {
+                let path = path(&mut random);
+                let agent = word(&mut random);
+                let headers = [("authorization", TOKEN), ("user-agent", agent.as_str())];
+                client.send(request("GET", &path, &headers, "")).await.unwrap();
+            }
+
+            let series = Scrape::of(&server).await.series();
+            let new: Vec<_> = series.difference(&known).collect();
+            if new.is_empty() {
+                break;
+            }
+            assert!(round < 10, "seed {seed}: each of {round} rounds has added series, the last one {new:?}");
+            known = series;
+        }
+        server.stop().await;
+    }
 }

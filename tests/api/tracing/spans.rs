@@ -129,32 +129,6 @@ async fn only_administrators_and_monitoring_decide_about_sampling() {
     }
 }
 
-#[tokio::test]
-async fn server_does_not_need_its_collector() {
-    // A port that is bound refuses connections until somebody listens.
-    let refusing = TcpSocket::new_v4().unwrap();
-    refusing.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let hanging = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    for (collector, fails_at_once) in [(refusing.local_addr(), true), (hanging.local_addr(), false)] {
-        let directory = Directory::new();
-        let tracing = configuration(&directory, collector.unwrap(), 1_000_000);
-        let server = Apiserver::in_memory(&[&tracing]).await;
-
-        let mut connection = server.connect(Protocol::H2).await;
-        // More spans than the queue holds.
-        for _ in 0..1_000 {
-            let reply = connection.get("/api/v1/namespaces/default", &[("authorization", TOKEN)]).await;
-            assert_eq!(reply.status, 200);
-        }
-
-        if fails_at_once {
-            server.until_logged("exporting spans failed", 1).await;
-        }
-        assert!(server.log().matches("exporting spans failed").count() <= 1);
-        server.stop().await;
-    }
-}
-
 /// OpenTelemetry collector that keeps the spans it receives.
 ///
 /// Running collector; stops on drop.
@@ -219,4 +193,34 @@ pub(crate) fn configuration(directory: &Directory, collector: SocketAddr, sampli
          samplingRatePerMillion: {sampling_rate}\n"
     );
     directory.write_flag("--tracing-config-file", "tracing.yaml", &text)
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn server_does_not_need_its_collector() {
+        // A port that is bound refuses connections until somebody listens.
+        let refusing = TcpSocket::new_v4().unwrap();
+        refusing.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let hanging = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        for (collector, fails_at_once) in [(refusing.local_addr(), true), (hanging.local_addr(), false)] {
+            let directory = Directory::new();
+            let tracing = configuration(&directory, collector.unwrap(), 1_000_000);
+            let server = Apiserver::in_memory(&[&tracing]).await;
+
+            let mut connection = server.connect(Protocol::H2).await;
+            // More spans than the queue holds.
+            for _ in 0..1_000 {
+                let reply = connection.get("/api/v1/namespaces/default", &[("authorization", TOKEN)]).await;
+                assert_eq!(reply.status, 200);
+            }
+
+            if fails_at_once {
+                server.until_logged("exporting spans failed", 1).await;
+            }
+            assert!(server.log().matches("exporting spans failed").count() <= 1);
+            server.stop().await;
+        }
+    }
 }

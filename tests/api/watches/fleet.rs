@@ -4,7 +4,7 @@ use pintle_testkit::eventually;
 use pintle_testkit::pki::Subject;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Balancer, Connection, Directory, Protocol, Reply, TOKEN, pintle};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, Relay, Reply, TOKEN, pintle};
 use std::path::{Path, PathBuf};
 
 /// Number of API servers at a time.
@@ -13,7 +13,7 @@ pub(crate) const APISERVERS: usize = 3;
 #[derive(Debug)]
 pub(crate) struct Fleet {
     pub(crate) plan: Plan,
-    pub(crate) balancer: Balancer,
+    pub(crate) balancer: Relay,
     apiservers: Vec<Option<Apiserver>>,
     directory: Directory,
     members: Vec<Option<Process>>,
@@ -36,7 +36,7 @@ impl Fleet {
         let directory = Directory::new();
         Subject::hosts(&["127.0.0.1"]).self_signed().write(directory.path(), "server");
         let plan = Plan::new(members, "fleet");
-        let balancer = Balancer::start([127, 0, 0, 1], &[]).await.unwrap();
+        let balancer = Relay::start([127, 0, 0, 1], &[]).await.unwrap();
         let program = program.to_owned();
         let mut fleet =
             Fleet { plan, balancer, apiservers: Vec::new(), directory, members: Vec::new(), program };

@@ -5,13 +5,13 @@ use kube::{Client, Config};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member;
-use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue};
+use pintle_tests::{Apiserver, Directory, Relay, TOKEN, issue};
 use std::net::SocketAddr;
 
 /// Running cluster.
 pub(super) struct Cluster {
     servers: Vec<Apiserver>,
-    balancer: Balancer,
+    balancer: Relay,
     _storage: Process,
     directory: Directory,
 }
@@ -31,7 +31,7 @@ impl Cluster {
         ];
         let servers: Vec<_> =
             (0..2).map(|_| Apiserver::start(&flags.each_ref().map(String::as_str))).collect();
-        let balancer = Balancer::start([127, 0, 0, 1], &[]).await.unwrap();
+        let balancer = Relay::start([127, 0, 0, 1], &[]).await.unwrap();
         let cluster = Cluster { servers, balancer, _storage: storage, directory };
 
         for server in &cluster.servers {

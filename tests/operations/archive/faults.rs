@@ -24,84 +24,6 @@ const RESTORES_AT_ONCE: usize = 8;
 /// Number of revisions for which each fault lasts.
 const FAULT_REVISIONS: u64 = 50;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn restores_equal_storage_after_archivers_leaders_and_the_bucket_were_killed() {
-    let Some(mut s3) = S3Server::start() else { return };
-    let archive = s3.archive();
-    let directory = Directory::new();
-    let plan = Plan::new(3, "archived");
-    let mut members = start_members(&plan, &directory).await;
-    let storage = plan.storage();
-
-    let Some((with_fake_clock, clock)) = archive.with_fake_clock(&directory) else { return };
-    let start_archiver = |index: usize| {
-        let log = directory.path().join(format!("archiver-{index}.log"));
-        [&with_fake_clock, &archive][index].start(&plan.clients, &["--snapshot-interval=2s"], log)
-    };
-    let mut archivers = [start_archiver(0), start_archiver(1)];
-    archive.until(1).await;
-
-    let seed = pintle_skip::seed();
-    let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
-    let mut load = JoinSet::new();
-    load.spawn(write(plan.storage(), lease, seed));
-
-    for (index, archiver) in archivers.iter_mut().enumerate() {
-        archiver.kill();
-        let current = advance(&storage).await;
-        archive.until(current).await;
-        *archiver = start_archiver(index);
-
-        let leader = leader(&storage, &plan).await;
-        members[leader].kill();
-        advance(&storage).await;
-        members[leader] = plan.start(leader, &directory.path().join(Plan::name(leader)));
-    }
-
-    archive.change_key().await;
-    archive.assert_rejects_second_cluster().await;
-
-    // S3 refuses the requests of a machine whose clock is more than 15 minutes off.
-    archivers[1].kill();
-    // Only the archiver that has written the last segment records a jump of its clock.
-    archive.until(advance(&storage).await).await;
-    for (jumps, offset) in [(1, "+10m\n"), (2, "-10m\n"), (3, "+0\n")] {
-        replace_file(&clock, offset);
-        archive.until_status_has("the clock of the archiver jumped", jumps).await;
-        archive.until(advance(&storage).await).await;
-    }
-    archivers[1] = start_archiver(1);
-
-    // Writes go on without the bucket, and then without any archiver.
-    s3.kill();
-    advance(&storage).await;
-    s3.restart();
-    archive.until(advance(&storage).await).await;
-
-    for archiver in &mut archivers {
-        archiver.kill();
-    }
-    let last = advance(&storage).await;
-    load.shutdown().await;
-    let archiver = start_archiver(0);
-    let spans = archive.until(last).await;
-    archiver.stop().await;
-
-    assert_eq!(spans.len(), 1, "{spans:?}");
-    archive.ctl(&["archive", "verify", &archive.url]).await.assert_success();
-
-    let mut rng = Rng::new(seed);
-    let revisions: Vec<u64> = (0..RESTORES).map(|_| rng.range(1..last + 1)).collect();
-    let archive = &archive;
-    let storage = &storage;
-    let compare = move |revision: u64| async move {
-        let restored = archive.restored_keys(&["--to-revision", &revision.to_string()]).await;
-        let held = storage.range(RangeRequest::new(KeyRange::all()).at(Revision::new(revision))).await;
-        assert_eq!(restored, held.unwrap().kvs, "revision {revision}, seed {seed}");
-    };
-    stream::iter(revisions).for_each_concurrent(RESTORES_AT_ONCE, compare).await;
-}
-
 /// Puts and deletes random keys, several at a revision, until it is dropped.
 async fn write(storage: Etcd, lease: LeaseId, seed: u64) {
     let mut rng = Rng::new(seed);
@@ -224,4 +146,86 @@ fn start_server(directory: &Directory, ports: &[u16]) -> Process {
     command.args([format!("-port={}", ports[6]), format!("-port.grpc={}", ports[7])]);
     command.arg(format!("-localSocket={}", directory.path().join("s3.sock").display()));
     Process::spawn(command, directory.path().join("s3.log"))
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn restores_equal_storage_after_archivers_leaders_and_the_bucket_were_killed() {
+        let Some(mut s3) = S3Server::start() else { return };
+        let archive = s3.archive();
+        let directory = Directory::new();
+        let plan = Plan::new(3, "archived");
+        let mut members = start_members(&plan, &directory).await;
+        let storage = plan.storage();
+
+        let Some((with_fake_clock, clock)) = archive.with_fake_clock(&directory) else { return };
+        let start_archiver = |index: usize| {
+            let log = directory.path().join(format!("archiver-{index}.log"));
+            [&with_fake_clock, &archive][index].start(&plan.clients, &["--snapshot-interval=2s"], log)
+        };
+        let mut archivers = [start_archiver(0), start_archiver(1)];
+        archive.until(1).await;
+
+        let seed = pintle_skip::seed();
+        let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
+        let mut load = JoinSet::new();
+        load.spawn(write(plan.storage(), lease, seed));
+
+        for (index, archiver) in archivers.iter_mut().enumerate() {
+            archiver.kill();
+            let current = advance(&storage).await;
+            archive.until(current).await;
+            *archiver = start_archiver(index);
+
+            let leader = leader(&storage, &plan).await;
+            members[leader].kill();
+            advance(&storage).await;
+            members[leader] = plan.start(leader, &directory.path().join(Plan::name(leader)));
+        }
+
+        archive.change_key().await;
+        archive.assert_rejects_second_cluster().await;
+
+        // S3 refuses the requests of a machine whose clock is more than 15 minutes off.
+        archivers[1].kill();
+        // Only the archiver that has written the last segment records a jump of its clock.
+        archive.until(advance(&storage).await).await;
+        for (jumps, offset) in [(1, "+10m\n"), (2, "-10m\n"), (3, "+0\n")] {
+            replace_file(&clock, offset);
+            archive.until_status_has("the clock of the archiver jumped", jumps).await;
+            archive.until(advance(&storage).await).await;
+        }
+        archivers[1] = start_archiver(1);
+
+        // Writes go on without the bucket, and then without any archiver.
+        s3.kill();
+        advance(&storage).await;
+        s3.restart();
+        archive.until(advance(&storage).await).await;
+
+        for archiver in &mut archivers {
+            archiver.kill();
+        }
+        let last = advance(&storage).await;
+        load.shutdown().await;
+        let archiver = start_archiver(0);
+        let spans = archive.until(last).await;
+        archiver.stop().await;
+
+        assert_eq!(spans.len(), 1, "{spans:?}");
+        archive.ctl(&["archive", "verify", &archive.url]).await.assert_success();
+
+        let mut rng = Rng::new(seed);
+        let revisions: Vec<u64> = (0..RESTORES).map(|_| rng.range(1..last + 1)).collect();
+        let archive = &archive;
+        let storage = &storage;
+        let compare = move |revision: u64| async move {
+            let restored = archive.restored_keys(&["--to-revision", &revision.to_string()]).await;
+            let held = storage.range(RangeRequest::new(KeyRange::all()).at(Revision::new(revision))).await;
+            assert_eq!(restored, held.unwrap().kvs, "revision {revision}, seed {seed}");
+        };
+        stream::iter(revisions).for_each_concurrent(RESTORES_AT_ONCE, compare).await;
+    }
 }

@@ -78,44 +78,6 @@ fn revisions(report: &Value) -> Vec<i64> {
 }
 
 #[tokio::test]
-async fn history_is_whole_after_each_member_was_down_and_one_lost_its_disk() {
-    let members = Members::new(3);
-    let mut processes: Vec<Process> = (0..3).map(|index| members.start(index, &[])).collect();
-    members.plan.healthy().await;
-    let mut api = Cluster::start_with(&[&members.plan.etcd_servers()]).await;
-    members.compact(0..3).await;
-    let mut written = vec![write(&mut api, 0).await];
-
-    for down in 0..3 {
-        processes.remove(0).stop().await;
-        written.push(write(&mut api, 2 * down + 1).await);
-        written.push(write(&mut api, 2 * down + 2).await);
-        members.compact((0..3).filter(|index| *index != down)).await;
-
-        if down == 2 {
-            std::fs::remove_dir_all(members.data(down)).unwrap();
-        }
-        processes.push(members.start(down, &["--replace-lost-member=true"]));
-        members.plan.healthy().await;
-        // The others must have all up to the end of its gap, before the next one stops.
-        members.archived([down]).await;
-        members.archived(0..3).await;
-    }
-
-    // As with kubeadm, this server knows only one member. It is the one without the old files.
-    let mut api = Cluster::start_with(&[&format!("--etcd-servers={}", members.plan.clients[2])]).await;
-    let of_namespace =
-        format!("/debug/history?namespace=default&resource=configmaps&sinceRevision={}", written[0] - 1);
-    for path in [OF_OBJECT, &of_namespace] {
-        let report = api.until(path, |report| revisions(report) == written).await;
-        assert_eq!(report["isIncomplete"].as_bool(), Some(false), "{report:?}");
-    }
-
-    processes[0].kill();
-    api.until(OF_OBJECT, |report| report.text_at(&["reach"]).contains("does not serve its history")).await;
-}
-
-#[tokio::test]
 async fn history_is_whole_after_an_upgrade_and_a_downgrade() {
     let members = Members::new(1);
     let Some(old) = released(PREVIOUS_RELEASE, &members.directory) else { return };
@@ -382,4 +344,47 @@ async fn history_outlasts_the_absence_of_its_key() {
     assert!(!key.exists(), "a new history has replaced the old one");
     std::fs::rename(aside, key).unwrap();
     assert_eq!(archive.until(2).await[0]["firstRevision"], 1);
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn history_is_whole_after_each_member_was_down_and_one_lost_its_disk() {
+        let members = Members::new(3);
+        let mut processes: Vec<Process> = (0..3).map(|index| members.start(index, &[])).collect();
+        members.plan.healthy().await;
+        let mut api = Cluster::start_with(&[&members.plan.etcd_servers()]).await;
+        members.compact(0..3).await;
+        let mut written = vec![write(&mut api, 0).await];
+
+        for down in 0..3 {
+            processes.remove(0).stop().await;
+            written.push(write(&mut api, 2 * down + 1).await);
+            written.push(write(&mut api, 2 * down + 2).await);
+            members.compact((0..3).filter(|index| *index != down)).await;
+
+            if down == 2 {
+                std::fs::remove_dir_all(members.data(down)).unwrap();
+            }
+            processes.push(members.start(down, &["--replace-lost-member=true"]));
+            members.plan.healthy().await;
+            // The others must have all up to the end of its gap, before the next one stops.
+            members.archived([down]).await;
+            members.archived(0..3).await;
+        }
+
+        // As with kubeadm, this server knows only one member. It is the one without the old files.
+        let mut api = Cluster::start_with(&[&format!("--etcd-servers={}", members.plan.clients[2])]).await;
+        let of_namespace =
+            format!("/debug/history?namespace=default&resource=configmaps&sinceRevision={}", written[0] - 1);
+        for path in [OF_OBJECT, &of_namespace] {
+            let report = api.until(path, |report| revisions(report) == written).await;
+            assert_eq!(report["isIncomplete"].as_bool(), Some(false), "{report:?}");
+        }
+
+        processes[0].kill();
+        api.until(OF_OBJECT, |report| report.text_at(&["reach"]).contains("does not serve its history"))
+            .await;
+    }
 }

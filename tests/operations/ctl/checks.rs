@@ -111,31 +111,6 @@ async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
     }
 }
 
-/// The copy and sled create missing directories, so they could bring back a directory that was removed on a signal. The
-/// test needs many rounds to hit such a moment. In some rounds, the command ends before the signal arrives.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn check_leaves_nothing_behind_if_a_signal_arrives_while_it_creates_files() {
-    let directory = Directory::new();
-    let scratch = stopped_member_and_scratch(&directory).await;
-    for number in 0..20 {
-        fs::create_dir(directory.path().join(format!("first/state/state-1/{number}"))).unwrap();
-    }
-
-    for _ in 0..200 {
-        let mut child = spawn_check(&directory, &scratch);
-        while child.try_wait().unwrap().is_none() {
-            if paths_below(&scratch).len() > 1 {
-                signal(child.id(), Signal::TERM);
-                break;
-            }
-            std::thread::yield_now();
-        }
-
-        let ended = child.wait().unwrap();
-        assert_eq!(paths_below(&scratch).first(), None, "{ended:?}");
-    }
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn further_signals_do_not_end_the_cleanup_of_check() {
     let directory = Directory::new();
@@ -153,4 +128,33 @@ async fn further_signals_do_not_end_the_cleanup_of_check() {
 
     assert_eq!(ended.code(), Some(143), "{ended:?}");
     assert_eq!(paths_below(&scratch).first(), None);
+}
+
+mod long {
+    use super::*;
+
+    /// The copy and sled create missing directories, so they could bring back a directory that was removed on a signal. The
+    /// test needs many rounds to hit such a moment. In some rounds, the command ends before the signal arrives.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn check_leaves_nothing_behind_if_a_signal_arrives_while_it_creates_files() {
+        let directory = Directory::new();
+        let scratch = stopped_member_and_scratch(&directory).await;
+        for number in 0..20 {
+            fs::create_dir(directory.path().join(format!("first/state/state-1/{number}"))).unwrap();
+        }
+
+        for _ in 0..200 {
+            let mut child = spawn_check(&directory, &scratch);
+            while child.try_wait().unwrap().is_none() {
+                if paths_below(&scratch).len() > 1 {
+                    signal(child.id(), Signal::TERM);
+                    break;
+                }
+                std::thread::yield_now();
+            }
+
+            let ended = child.wait().unwrap();
+            assert_eq!(paths_below(&scratch).first(), None, "{ended:?}");
+        }
+    }
 }

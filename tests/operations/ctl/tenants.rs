@@ -62,78 +62,6 @@ impl Shell {
 }
 
 #[tokio::test]
-async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
-    if !ControlPlane::is_installed() || !Kubectl::is_installed().await {
-        return;
-    }
-    if Command::new("openssl").arg("version").output().is_err() {
-        return pintle_tests::skip("install openssl");
-    }
-
-    let [certificates, storage] = code_blocks(PAGE, "1. Start the storage");
-    let [variables, enable, archiver] = code_blocks(PAGE, "2. Enable authentication");
-    let [add] = code_blocks(PAGE, "3. Add the tenants");
-    let [credentials, blue, green, kubectls, create] = code_blocks(PAGE, "4. Start the API servers");
-    let definitions = format!("{variables}\n{kubectls}");
-    let shell = Shell { directory: Directory::new(), ports: free_ports(4).unwrap(), definitions };
-
-    shell.ok(&certificates).await;
-    let _storage = shell.start(&format!("{storage} --disk-reserve-bytes=0"), "storage.log");
-    shell.until("pintle ctl member list | grep 127.0.0.1:2379").await;
-    let _archiver = shell.start(&format!("{archiver} --interval=200ms --dial-timeout=60s"), "archiver.log");
-    shell.until("pintle ctl archive status").await;
-    shell.ok("pintle ctl put open value").await;
-    shell.run(&add).await.assert_failure("authentication is disabled");
-    assert_eq!(shell.ok(&enable).await, "User root created\nAuthentication Enabled\n");
-    for name in ["root", "storage"] {
-        shell.run(&format!("pintle ctl tenant add {name}")).await.assert_failure("choose another name");
-    }
-
-    shell.ok(&format!("{add}\n{credentials}")).await;
-    let [blue, _green] = [shell.start(&blue, "blue.log"), shell.start(&green, "green.log")];
-    shell
-        .until("for name in green blue; do $name get --raw /readyz; $name get namespace default; done")
-        .await;
-    assert_eq!(shell.ok(&create).await.matches("500 MB   prefix").count(), 2);
-    let last_command = "pintle ctl get pintle/tenants/command/blue -w fields | grep ModRevision";
-    let before = shell.ok(last_command).await;
-    shell.ok(&add).await;
-    assert_eq!(shell.ok(last_command).await, before, "a command without changes must not stop others");
-    let as_blue = "pintle ctl --cert tenant-blue.crt --key tenant-blue.key";
-    shell.run(&format!("{as_blue} get /green/ --prefix")).await.assert_failure("permission denied");
-
-    let [exceed, raise] = code_blocks(PAGE, "Limits");
-    shell.run(&exceed).await.assert_failure("database space exceeded");
-    shell.ok(&format!("blue get configmap hello; green create configmap more; {raise}")).await;
-
-    restore_both(&shell).await;
-    // All of storage stays closed, even at a moment before it had users.
-    let restore = "pintle ctl snapshot restore --from archive --to-revision 1 --data-dir $(mktemp -d -p .)";
-    shell.until(&format!("{restore} 2>&1 | grep 'enabled (users: 3, roles: 3, tenants: 2)'")).await;
-
-    let [remove] = code_blocks(PAGE, "Remove a tenant");
-    remove_by_mistake(&shell, &remove).await;
-    drop(blue);
-    shell.run(&remove).await.assert_failure("not confirmed");
-    shell.ok(&format!("echo blue | {remove}; green create configmap last")).await;
-    assert_eq!(shell.ok("pintle ctl get /blue/ --prefix; pintle ctl user list").await, "green\nroot\n");
-    removed_values_stay_hidden(&shell).await;
-    shell.ok("pintle ctl tenant add blue").await;
-    let earlier = "pintle ctl tenant restore blue --to-revision 100 --yes";
-    shell.run(earlier).await.assert_failure("--from-earlier-tenant");
-    shell.until(&format!("{restore} 2>&1 | grep 'blue was added after that moment'")).await;
-    shell.run(&format!("{as_blue} get /blue/ --prefix --rev 100")).await.assert_failure("compacted");
-
-    spare_the_next_owner(&shell, "remove blue").await;
-    spare_the_next_owner(&shell, "restore blue --to-revision 100 --from-earlier-tenant").await;
-    overtake_a_removal(&shell).await;
-    overtake_a_change_of_the_limit(&shell).await;
-
-    let with_peer_ca = shell.run("pintle ctl tenant add green --issuer peer-ca.crt --cert-dir other").await;
-    assert!(with_peer_ca.stderr.contains("CA for peers"), "{with_peer_ca:#?}");
-}
-
-#[tokio::test]
 async fn a_full_storage_admits_only_a_restore_that_deletes() {
     if Command::new("openssl").arg("version").output().is_err() {
         return pintle_tests::skip("install openssl");
@@ -364,4 +292,83 @@ async fn authentication_stays_off_if_nobody_could_be_root() {
     plan.ctl("user add root --no-password").await.assert_success();
     plan.ctl("auth enable").await.assert_failure("nobody could be root");
     plan.ctl("put key value").await.assert_success();
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn manual_leads_to_two_tenants_that_are_limited_restored_and_removed() {
+        if !ControlPlane::is_installed() || !Kubectl::is_installed().await {
+            return;
+        }
+        if Command::new("openssl").arg("version").output().is_err() {
+            return pintle_tests::skip("install openssl");
+        }
+
+        let [certificates, storage] = code_blocks(PAGE, "1. Start the storage");
+        let [variables, enable, archiver] = code_blocks(PAGE, "2. Enable authentication");
+        let [add] = code_blocks(PAGE, "3. Add the tenants");
+        let [credentials, blue, green, kubectls, create] = code_blocks(PAGE, "4. Start the API servers");
+        let definitions = format!("{variables}\n{kubectls}");
+        let shell = Shell { directory: Directory::new(), ports: free_ports(4).unwrap(), definitions };
+
+        shell.ok(&certificates).await;
+        let _storage = shell.start(&format!("{storage} --disk-reserve-bytes=0"), "storage.log");
+        shell.until("pintle ctl member list | grep 127.0.0.1:2379").await;
+        let _archiver =
+            shell.start(&format!("{archiver} --interval=200ms --dial-timeout=60s"), "archiver.log");
+        shell.until("pintle ctl archive status").await;
+        shell.ok("pintle ctl put open value").await;
+        shell.run(&add).await.assert_failure("authentication is disabled");
+        assert_eq!(shell.ok(&enable).await, "User root created\nAuthentication Enabled\n");
+        for name in ["root", "storage"] {
+            shell.run(&format!("pintle ctl tenant add {name}")).await.assert_failure("choose another name");
+        }
+
+        shell.ok(&format!("{add}\n{credentials}")).await;
+        let [blue, _green] = [shell.start(&blue, "blue.log"), shell.start(&green, "green.log")];
+        shell
+            .until("for name in green blue; do $name get --raw /readyz; $name get namespace default; done")
+            .await;
+        assert_eq!(shell.ok(&create).await.matches("500 MB   prefix").count(), 2);
+        let last_command = "pintle ctl get pintle/tenants/command/blue -w fields | grep ModRevision";
+        let before = shell.ok(last_command).await;
+        shell.ok(&add).await;
+        assert_eq!(shell.ok(last_command).await, before, "a command without changes must not stop others");
+        let as_blue = "pintle ctl --cert tenant-blue.crt --key tenant-blue.key";
+        shell.run(&format!("{as_blue} get /green/ --prefix")).await.assert_failure("permission denied");
+
+        let [exceed, raise] = code_blocks(PAGE, "Limits");
+        shell.run(&exceed).await.assert_failure("database space exceeded");
+        shell.ok(&format!("blue get configmap hello; green create configmap more; {raise}")).await;
+
+        restore_both(&shell).await;
+        // All of storage stays closed, even at a moment before it had users.
+        let restore =
+            "pintle ctl snapshot restore --from archive --to-revision 1 --data-dir $(mktemp -d -p .)";
+        shell.until(&format!("{restore} 2>&1 | grep 'enabled (users: 3, roles: 3, tenants: 2)'")).await;
+
+        let [remove] = code_blocks(PAGE, "Remove a tenant");
+        remove_by_mistake(&shell, &remove).await;
+        drop(blue);
+        shell.run(&remove).await.assert_failure("not confirmed");
+        shell.ok(&format!("echo blue | {remove}; green create configmap last")).await;
+        assert_eq!(shell.ok("pintle ctl get /blue/ --prefix; pintle ctl user list").await, "green\nroot\n");
+        removed_values_stay_hidden(&shell).await;
+        shell.ok("pintle ctl tenant add blue").await;
+        let earlier = "pintle ctl tenant restore blue --to-revision 100 --yes";
+        shell.run(earlier).await.assert_failure("--from-earlier-tenant");
+        shell.until(&format!("{restore} 2>&1 | grep 'blue was added after that moment'")).await;
+        shell.run(&format!("{as_blue} get /blue/ --prefix --rev 100")).await.assert_failure("compacted");
+
+        spare_the_next_owner(&shell, "remove blue").await;
+        spare_the_next_owner(&shell, "restore blue --to-revision 100 --from-earlier-tenant").await;
+        overtake_a_removal(&shell).await;
+        overtake_a_change_of_the_limit(&shell).await;
+
+        let with_peer_ca =
+            shell.run("pintle ctl tenant add green --issuer peer-ca.crt --cert-dir other").await;
+        assert!(with_peer_ca.stderr.contains("CA for peers"), "{with_peer_ca:#?}");
+    }
 }

@@ -14,25 +14,6 @@ use std::sync::Arc;
 /// Resources whose status the server itself brings up to date.
 const WITH_OWN_STATUS: [&str; 3] = ["/apiservices", "/customresourcedefinitions", "/flowschemas"];
 
-#[tokio::test]
-async fn dev_serves_the_directory() {
-    let source_of_keys = Server::in_memory();
-    let authority = fs::read(source_of_keys.pki("ca.crt")).unwrap();
-
-    for release in releases() {
-        let directory = unpack(&release);
-        fill(&directory.path().join("pki"), &source_of_keys.pki(""));
-        let server = Server::start_with(Arc::new(directory), &[]);
-
-        assert_eq!(fs::read(server.pki("ca.crt")).unwrap(), authority, "{release}: the CA is replaced");
-        let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
-        for path in ["/api/v1/namespaces/default", "/apis/storage.k8s.io/v1/storageclasses/sc2"] {
-            let reply = connection.get(path, &[]).await;
-            assert_eq!(reply.status, 200, "{release}: {}", reply.text());
-        }
-    }
-}
-
 /// `pintle apiserver` runs no controllers, which would change the objects.
 #[tokio::test]
 async fn all_objects_read_back_unchanged() {
@@ -106,4 +87,27 @@ fn comparable(path: &str, object: &Value) -> Value {
         object.remove_meta("managedFields");
     }
     object
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn dev_serves_the_directory() {
+        let source_of_keys = Server::in_memory();
+        let authority = fs::read(source_of_keys.pki("ca.crt")).unwrap();
+
+        for release in releases() {
+            let directory = unpack(&release);
+            fill(&directory.path().join("pki"), &source_of_keys.pki(""));
+            let server = Server::start_with(Arc::new(directory), &[]);
+
+            assert_eq!(fs::read(server.pki("ca.crt")).unwrap(), authority, "{release}: the CA is replaced");
+            let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
+            for path in ["/api/v1/namespaces/default", "/apis/storage.k8s.io/v1/storageclasses/sc2"] {
+                let reply = connection.get(path, &[]).await;
+                assert_eq!(reply.status, 200, "{release}: {}", reply.text());
+            }
+        }
+    }
 }

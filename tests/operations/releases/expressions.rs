@@ -144,33 +144,6 @@ async fn check(cluster: &mut Cluster, cases: &[Case], server: &str) {
     }
 }
 
-#[tokio::test]
-async fn what_each_release_has_stored_still_works() {
-    // The first release has neither admission nor CRDs.
-    for release in releases().into_iter().filter(|release| release != "82dc5ff") {
-        let directory = Directory::new();
-        let Some(program) = released(&release, &directory) else { continue };
-        let (storage, _member) = member::start_single(&directory).await;
-
-        let server = Apiserver::start_program(&program, &[&storage.etcd_servers()]);
-        server.until("/readyz", 200).await;
-        let mut old = Cluster { client: server.connect(Protocol::H2).await, server };
-
-        let mut stored = Vec::new();
-        for case in all_cases() {
-            if old.status("POST", &case.collection, &case.object).await == 201 {
-                stored.push(case);
-            }
-        }
-        assert!(stored.len() >= cases("any", ACCEPTED).len(), "{release} has stored too little");
-        check(&mut old, &stored, &release).await;
-        drop(old);
-
-        let mut new = Cluster::start_with(&[&storage.etcd_servers()]).await;
-        check(&mut new, &stored, &format!("after {release}")).await;
-    }
-}
-
 /// Needs no program of a release.
 #[tokio::test]
 async fn stricter_checks_apply_only_to_new_expressions() {
@@ -193,6 +166,37 @@ async fn stricter_checks_apply_only_to_new_expressions() {
         // The scheduler, and not the API server, computes the constants of a selector.
         if !case.collection.contains("resource.k8s.io") {
             cluster.error(422, "POST", &case.collection, &case.object).await;
+        }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn what_each_release_has_stored_still_works() {
+        // The first release has neither admission nor CRDs.
+        for release in releases().into_iter().filter(|release| release != "82dc5ff") {
+            let directory = Directory::new();
+            let Some(program) = released(&release, &directory) else { continue };
+            let (storage, _member) = member::start_single(&directory).await;
+
+            let server = Apiserver::start_program(&program, &[&storage.etcd_servers()]);
+            server.until("/readyz", 200).await;
+            let mut old = Cluster { client: server.connect(Protocol::H2).await, server };
+
+            let mut stored = Vec::new();
+            for case in all_cases() {
+                if old.status("POST", &case.collection, &case.object).await == 201 {
+                    stored.push(case);
+                }
+            }
+            assert!(stored.len() >= cases("any", ACCEPTED).len(), "{release} has stored too little");
+            check(&mut old, &stored, &release).await;
+            drop(old);
+
+            let mut new = Cluster::start_with(&[&storage.etcd_servers()]).await;
+            check(&mut new, &stored, &format!("after {release}")).await;
         }
     }
 }

@@ -170,30 +170,6 @@ impl Drop for Machines {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn any_two_members_serve_all_acknowledged_writes_after_a_power_cut() {
-    let Some(mut machines) = Machines::start().await else { return };
-    let rounds = if pintle_skip::is_long_run() { 200 } else { 3 };
-    let mut slowest = Duration::ZERO;
-
-    for round in 0..rounds {
-        let acknowledged = machines.shut_down_during_writes(round as u64).await;
-        machines.members.iter_mut().flatten().for_each(Process::kill);
-        for index in 0..MEMBERS {
-            machines.remount(index);
-        }
-
-        let [absent, pair @ ..] = [0, 1, 2].map(|offset| (round + offset) % MEMBERS);
-        pair.into_iter().for_each(|index| machines.start_member(index));
-        slowest = slowest.max(machines.assert_serve(&pair, &acknowledged).await);
-
-        machines.start_member(absent);
-        machines.assert_serve(&[absent], &acknowledged).await;
-        machines.clear().await;
-    }
-    println!("after each of {rounds} power cuts, two members have served within {slowest:.1?}");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_exit_after_io_errors_and_return_with_their_volumes() {
     let Some(mut machines) = Machines::start().await else { return };
     let rounds = if pintle_skip::is_long_run() { 20 } else { 2 };
@@ -216,5 +192,33 @@ async fn members_exit_after_io_errors_and_return_with_their_volumes() {
         (0..MEMBERS).for_each(|index| machines.start_member(index));
         machines.assert_serve(&[0, 1, 2], &acknowledged).await;
         machines.clear().await;
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn any_two_members_serve_all_acknowledged_writes_after_a_power_cut() {
+        let Some(mut machines) = Machines::start().await else { return };
+        let rounds = if pintle_skip::is_long_run() { 200 } else { 3 };
+        let mut slowest = Duration::ZERO;
+
+        for round in 0..rounds {
+            let acknowledged = machines.shut_down_during_writes(round as u64).await;
+            machines.members.iter_mut().flatten().for_each(Process::kill);
+            for index in 0..MEMBERS {
+                machines.remount(index);
+            }
+
+            let [absent, pair @ ..] = [0, 1, 2].map(|offset| (round + offset) % MEMBERS);
+            pair.into_iter().for_each(|index| machines.start_member(index));
+            slowest = slowest.max(machines.assert_serve(&pair, &acknowledged).await);
+
+            machines.start_member(absent);
+            machines.assert_serve(&[absent], &acknowledged).await;
+            machines.clear().await;
+        }
+        println!("after each of {rounds} power cuts, two members have served within {slowest:.1?}");
     }
 }

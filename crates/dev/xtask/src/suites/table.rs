@@ -17,7 +17,7 @@ pub(crate) const SUITES: &[Suite] = &[
     Suite {
         name: "libraries",
         about: "the modules named `long` in crates/, and the growth of work",
-        paths: &["crates/base/", "crates/model/", "crates/storage/", "crates/server/admission/"],
+        paths: &["crates/base/", "crates/model/", "crates/storage/", "crates/server/apiserver/"],
         steps: &[Tests("test(/(^|::)long::/) - package(pintle-tests) | binary(growth)")],
     },
     Suite {
@@ -51,6 +51,16 @@ pub(crate) const SUITES: &[Suite] = &[
             "crates/cli/",
         ],
         steps: &[Tests("binary(clients) & test(/^manual::(pages|programs|tour)::/)")],
+    },
+    Suite {
+        name: "charts",
+        about: "real charts, applied with Helm and kubectl",
+        paths: &[
+            "tests/clients/charts/",
+            "crates/model/schema/",
+            "crates/server/handlers/src/request/write/",
+        ],
+        steps: &[Tests("binary(clients) & test(/^charts::/)")],
     },
     Suite {
         name: "peers",

@@ -39,30 +39,6 @@ impl BlockingStorage {
 }
 
 #[tokio::test]
-async fn restart_completes_bootstrap_interrupted_at_any_write() {
-    let uninterrupted = Arc::new(Memory::new());
-    assert!(bootstraps(&uninterrupted, u64::MAX).await);
-    let expected = stored_objects(&uninterrupted).await;
-    assert!(expected.keys().any(|key| key.starts_with("/registry/servicecidrs/")));
-
-    let mut writes = 0;
-    loop {
-        let memory = Arc::new(Memory::new());
-        let finished = bootstraps(&memory, writes).await;
-
-        assert!(bootstraps(&memory, u64::MAX).await);
-        assert_eq!(stored_objects(&memory).await, expected, "after {writes} writes");
-        if finished {
-            break;
-        }
-        writes += 1;
-    }
-
-    // One write for each object, and a second one for some that have a status.
-    assert!(writes > u64::try_from(expected.len()).unwrap(), "{writes}");
-}
-
-#[tokio::test]
 async fn concurrent_bootstraps_both_finish() {
     let memory = Arc::new(Memory::new());
     let (one, other) = tokio::join!(bootstraps(&memory, u64::MAX), bootstraps(&memory, u64::MAX));
@@ -182,5 +158,33 @@ impl TxnHook for BlockingStorage {
         }
 
         self.memory.txn(txn).await
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn restart_completes_bootstrap_interrupted_at_any_write() {
+        let uninterrupted = Arc::new(Memory::new());
+        assert!(bootstraps(&uninterrupted, u64::MAX).await);
+        let expected = stored_objects(&uninterrupted).await;
+        assert!(expected.keys().any(|key| key.starts_with("/registry/servicecidrs/")));
+
+        let mut writes = 0;
+        loop {
+            let memory = Arc::new(Memory::new());
+            let finished = bootstraps(&memory, writes).await;
+
+            assert!(bootstraps(&memory, u64::MAX).await);
+            assert_eq!(stored_objects(&memory).await, expected, "after {writes} writes");
+            if finished {
+                break;
+            }
+            writes += 1;
+        }
+
+        // One write for each object, and a second one for some that have a status.
+        assert!(writes > u64::try_from(expected.len()).unwrap(), "{writes}");
     }
 }
