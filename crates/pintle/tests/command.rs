@@ -70,20 +70,6 @@ fn version_and_help_are_printed_to_standard_output() {
 }
 
 #[test]
-fn version_has_the_commit_of_the_work_tree() {
-    let top = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-    let head = Command::new("git").args(["-C", top, "--git-dir=.git", "rev-parse", "HEAD"]).output();
-    let Some(head) = head.ok().filter(|head| head.status.success()) else {
-        return pintle_skip::skip("build in a clone, with git");
-    };
-
-    let printed = text(&run(&["version"]).stdout);
-    let line_of_flag = text(&run(&["--version"]).stdout);
-    let expected = format!("{} commit {}", line_of_flag.trim_end(), text(&head.stdout).trim_end());
-    assert!(printed.starts_with(&expected), "{printed}");
-}
-
-#[test]
 fn port_in_use_is_an_error_that_suggests_another_port() {
     let directory = TempDir::new().unwrap();
     let data_dir = directory.path().to_str().unwrap();

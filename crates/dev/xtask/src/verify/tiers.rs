@@ -8,7 +8,7 @@ pub(super) const TESTS_OF_THE_PROGRAM: &str =
     "package(pintle-tests) | package(pintle-kube-rs-tests) | binary_id(pintle-benches::load)";
 
 /// The other tests that start servers on the real clock.
-const TESTS_OF_SERVERS: &str = "binary_id(pintle::command) | package(pintle-testing) \
+const TESTS_OF_SERVERS: &str = "package(pintle) & kind(test) | package(pintle-testing) \
     | package(pintle-example-operator) \
     | binary_id(pintle-storage::integration) & test(/^etcd::/) \
     | binary_id(pintle-raftstore::integration) - test(/^(log|store)::/)";
