@@ -9,10 +9,10 @@ use std::fmt::Display;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-/// Arguments of cargo for the examples in doc comments. All other packages turn those off in their manifests, which `--doc`
-/// ignores. With `pintle-features`, cargo reuses the build of the workspace.
-pub(super) const DOC_TESTS: &str = "test --quiet --no-default-features --doc \
-    --package=pintle-testing --package=pintle-testkit --package=pintle-features";
+/// The packages with examples in doc comments. All others turn those off in their manifests, which `--doc` ignores. With
+/// `pintle-features`, cargo reuses the build of the workspace.
+pub(super) const WITH_DOC_TESTS: &str =
+    "--package=pintle-testing --package=pintle-testkit --package=pintle-features";
 
 /// Builds all programs and tests with clippy as the compiler, and returns the number of its warnings.
 ///

@@ -1,6 +1,7 @@
 //! The checks that need no build of the tests, and the files that each of them reads.
 
 use super::Gate;
+use super::build::WITH_DOC_TESTS;
 use crate::failure::Failure;
 use crate::{Outcome, catalog, program};
 use std::collections::BTreeSet;
@@ -69,20 +70,22 @@ fn script(gate: &Gate, path: &str, tools: &str) -> Outcome {
     program::run(&mut gate.command(path))
 }
 
-/// Checks that `cargo dev` selects the same features as the tests. Otherwise each would compile the packages again.
+/// Checks that `cargo dev` and the doc tests select the same features as all tests. Otherwise each would compile the
+/// packages again.
 fn features(gate: &Gate) -> Outcome {
-    let of_tests = packages_with_features(gate, "normal,build,dev")?;
-    let of_programs = packages_with_features(gate, "normal,build")?;
+    let of_tests = packages_with_features(gate, "--workspace", "normal,build,dev")?;
+    let mut of_others = packages_with_features(gate, "--workspace", "normal,build")?;
+    of_others.extend(packages_with_features(gate, WITH_DOC_TESTS, "normal,build,dev")?);
 
-    let different: Vec<_> = of_programs.difference(&of_tests).cloned().collect();
+    let different: Vec<_> = of_others.difference(&of_tests).cloned().collect();
     if different.is_empty() {
         return Ok(());
     }
     Err(Failure::Found(format!("the tests select more features than these:\n{}", different.join("\n"))))
 }
 
-fn packages_with_features(gate: &Gate, edges: &str) -> Result<BTreeSet<String>, Failure> {
-    let mut command = gate.cargo("tree --no-default-features --workspace --prefix none");
+fn packages_with_features(gate: &Gate, packages: &str, edges: &str) -> Result<BTreeSet<String>, Failure> {
+    let mut command = gate.cargo(&format!("tree --no-default-features --prefix none {packages}"));
     let text = program::printed(command.args(["--format", "{p} {f}", "--edges", edges]))?;
     // The mark follows a package that was printed before.
     Ok(text.replace(" (*)", "").lines().map(|line| line.trim_end().to_owned()).collect())

@@ -184,7 +184,8 @@ impl Run {
     fn examples(&mut self) {
         self.stages.run("cargo tests", "run `cargo tests`", || build::readme_tests(&self.gate));
         self.stages.run("doc tests", "fix the example in the doc comment", || {
-            program::run(&mut self.gate.cargo(build::DOC_TESTS))
+            let arguments = format!("test --quiet --no-default-features --doc {}", build::WITH_DOC_TESTS);
+            program::run(&mut self.gate.cargo(&arguments))
         });
     }
 
