@@ -32,6 +32,22 @@ async fn server_reports_the_chosen_version() {
 }
 
 #[tokio::test]
+async fn server_without_a_setting_has_the_recorded_version_and_the_gates_of_its_flags() {
+    let data = Directory::new();
+    let storage = format!("--embedded-storage={}", data.path().display());
+    Apiserver::ready(&[&storage, "--emulated-version=1.34"]).await.stop().await;
+
+    let server = Apiserver::start(&[&storage, "--feature-gates=ImageVolume=true"]);
+    server.until_logged("serving address=", 1).await;
+    assert_eq!(server.get("/version").await.json().text_at(&["minor"]), "34");
+
+    let metrics = server.get("/metrics").await;
+    assert!(metrics.text().contains(r#"kubernetes_feature_enabled{name="ImageVolume",stage="BETA"} 1"#));
+    assert!(metrics.text().contains(r#"minor="34""#) && !metrics.text().contains(r#"minor="36""#));
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn version_that_can_not_be_served_stops_the_start() {
     let ended = Apiserver::run(&["--embedded-storage=memory", "--emulated-version=1.31"]).await;
     ended.assert_failure("--emulated-version: \"1.31\" can't be emulated");
@@ -109,7 +125,7 @@ async fn older_version_hides_and_keeps_a_field_of_the_newer() {
     assert_eq!(send(&newer, "POST", "/api/v1/nodes", node.to_string()).await, 201);
     newer.stop().await;
 
-    let older = Apiserver::ready(&[&storage]).await;
+    let older = Apiserver::ready(&[&storage, "--emulated-version=1.36"]).await;
     assert_eq!(field(older.get(NODE).await.json()), None);
     let strict = format!("{NODE}/status?fieldValidation=Strict");
     assert_eq!(send(&older, "PUT", &strict, node.to_string()).await, 400);
@@ -150,7 +166,8 @@ async fn apply_through_the_older_version_leaves_a_newer_field_to_its_manager() {
     };
 
     apply_through(&newer, &["kept", "removed"], json!({"medium": "Memory", "mode": 448})).await;
-    let older = apply_through(&[&storage], &["kept"], json!({"medium": "Memory"})).await;
+    let older =
+        apply_through(&[&storage, "--emulated-version=1.36"], &["kept"], json!({"medium": "Memory"})).await;
     assert!(older.contains("f:mode") && !older.contains("removed"), "{older}");
 
     let last = apply_through(&newer, &["kept"], json!({"medium": "Memory"})).await;

@@ -1,9 +1,10 @@
 //! Start of an API server with its storage, for `dev` and `apiserver`.
 
 use crate::backend::Backend;
+use crate::flags::FlagValues;
 use crate::log_output;
 use crate::logging;
-use crate::options::{Certificate, Options, StorageBackend, Tls};
+use crate::options::{Certificate, Options, StorageBackend, Tls, kubernetes_version};
 use crate::systemd;
 use crate::telemetry;
 use crate::version;
@@ -45,12 +46,13 @@ pub(crate) async fn serve(
     let address = options.bind_address;
     let storage = options.storage.clone();
     let _report = options.faults.clone().map(crate::faults::announce).transpose()?;
+    let flags = options.flags.clone();
     let config = config(options)?;
     let backend = Backend::open(&storage, &stopping.announced).await?;
 
     let stopped = CancellationToken::new();
     let serving = async {
-        let served = serve_on(&backend, config, exporter, ready, stopping).await;
+        let served = serve_on(&backend, config, &flags, exporter, ready, stopping).await;
         stopped.cancel();
         served
     };
@@ -104,14 +106,16 @@ struct StorageFailed(Failure);
 async fn serve_on(
     backend: &Backend,
     config: Config,
+    flags: &FlagValues,
     exporter: Exporter,
     ready: impl FnOnce(SocketAddr),
     stopping: ShutdownSignals,
 ) -> Result<Result<(), StartError>, StorageFailed> {
     let storage = backend.storage();
     let ready = Box::new(ready);
+    let gates_of = |version| kubernetes_version::gates_in(flags, version);
     let mut serving =
-        pintle_apiserver::run(config, storage, exporter, systemd::ready, ready, stopping.clone());
+        pintle_apiserver::run(config, storage, exporter, &gates_of, systemd::ready, ready, stopping.clone());
     tokio::select! {
         served = &mut serving => Ok(served),
         failure = backend.failure() => {

@@ -3,7 +3,7 @@
 use super::{config_map, resource_version};
 use crate::support::{CONFIG_MAPS, put};
 use futures_util::future::try_join_all;
-use pintle_storage::Storage;
+use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, start_single};
 use pintle_tests::{Apiserver, Directory, TOKEN, pintle};
@@ -11,6 +11,48 @@ use std::process::Command;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const RESTARTING: &str = "restarting the API server";
+const NEW_CLUSTER: &str = "storage has come back without the cluster's data";
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_cluster_is_refused_until_the_data_is_back_or_restored() {
+    let directory = Directory::new();
+    let (plan, member) = start_single(&directory).await;
+    let server = start_server(&plan.clients).await;
+    create(&server, "kept").await;
+
+    drop(member);
+    let member = plan.start(0, &directory.path().join("empty"));
+    server.until_logged(NEW_CLUSTER, 1).await;
+    assert_eq!(plan.storage().revision().await.unwrap().get(), 1, "the server has written nothing");
+
+    // A server that starts now knows no better, and writes the default objects.
+    let newcomer = start_server(&plan.clients).await;
+    create(&newcomer, "of-the-new-cluster").await;
+    newcomer.stop().await;
+    for query in ["", "?resourceVersion=0", "?watch=true"] {
+        let reply = server.get(&format!("{CONFIG_MAPS}{query}")).await;
+        assert!(reply.status == 503 && reply.text().contains(NEW_CLUSTER), "{query}: {}", reply.text());
+    }
+    assert_eq!(server.get("/livez").await.status, 200);
+    assert_eq!(server.get("/readyz").await.status, 500);
+    let backup = directory.path().join("new.db").display().to_string();
+    plan.ctl(&format!("snapshot save {backup}")).await.assert_success();
+
+    drop(member);
+    let member = plan.start(0, &directory.path().join("first"));
+    server.until_logged("listening address=", 2).await;
+    server.until(&format!("{CONFIG_MAPS}/kept"), 200).await;
+
+    // That cluster is accepted once somebody has restored it.
+    drop(member);
+    let restored = directory.path().join("restored");
+    let flags = format!("--name={} --initial-advertise-peer-urls={}", Plan::name(0), plan.peers[0]);
+    let restore = format!("snapshot restore {backup} --data-dir={} {flags}", restored.display());
+    plan.ctl(&format!("{restore} --initial-cluster-token={}", plan.token())).await.assert_success();
+    let _member = plan.start(0, &restored);
+    server.until_logged("listening address=", 3).await;
+    server.until(&format!("{CONFIG_MAPS}/of-the-new-cluster"), 200).await;
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn server_restarts_when_the_storage_revision_decreases() {
@@ -27,8 +69,10 @@ async fn server_restarts_when_the_storage_revision_decreases() {
     server.until(&format!("{CONFIG_MAPS}/lost"), 200).await;
     assert!(!server.log().contains(RESTARTING));
 
+    let backup = first_object(&plan).await;
     member.stop().await;
     let _member = plan.start(0, &directory.path().join("empty"));
+    restore(&plan, backup).await;
     assert_restarts(&server, "the revision went back", lost).await;
 }
 
@@ -49,6 +93,7 @@ async fn replace_with_higher_revision(token: &str, divergence: &str) {
     let server = start_server(&plan.clients).await;
     let lost = create(&server, "lost").await;
     server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
+    let backup = first_object(&plan).await;
     member.stop().await;
 
     // The cluster ID is derived from the peer URL and the token. The new cluster grows on a client URL
@@ -56,6 +101,7 @@ async fn replace_with_higher_revision(token: &str, divergence: &str) {
     let mut other = Plan::new(1, token);
     other.peers.clone_from(&plan.peers);
     let member = start_member(&other, &directory).await;
+    restore(&other, backup).await;
     grow_to(&other, lost + 100).await;
     member.stop().await;
     other.clients.clone_from(&plan.clients);
@@ -96,8 +142,10 @@ async fn restart_does_not_wait_for_a_slow_client() {
     upload.write_all(head.as_bytes()).await.unwrap();
     upload.flush().await.unwrap();
 
+    let backup = first_object(&plan).await;
     drop(member);
     let _member = plan.start(0, &directory.path().join("empty"));
+    restore(&plan, backup).await;
     server.until_logged("listening address=", 2).await;
 
     // The request was cut off before any timeout could respond to it.
@@ -155,6 +203,18 @@ async fn assert_restarts(server: &Apiserver, divergence: &str, lost: u64) {
     let watch =
         server.get(&format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=10&resourceVersion={lost}")).await;
     assert!(watch.text().contains(r#""code":410"#), "{}", watch.text());
+}
+
+/// The smallest backup of a cluster: the write of the object by which a server knows it.
+async fn first_object(plan: &Plan) -> Txn {
+    let request = RangeRequest::new(KeyRange::key("/registry/namespaces/kube-system"));
+    let stored = plan.storage().range(request).await.unwrap().kvs.remove(0);
+    Txn::new().then(Op::put(stored.key.clone(), stored.bytes().unwrap().clone()))
+}
+
+async fn restore(plan: &Plan, backup: Txn) {
+    plan.healthy().await;
+    plan.storage().txn(backup).await.unwrap();
 }
 
 async fn start_server(endpoints: &[String]) -> Apiserver {

@@ -207,6 +207,14 @@ async fn objects_that_an_override_leaves_behind_are_listed() {
     let twice = installation.preflight(&arguments, &[&flag]).await;
     assert_messages(&report(&twice), "error", &["main.db is the snapshot of two clusters"]);
 
+    second.ctl("del /registry/configmaps/default/served").await.assert_success();
+    let hidden = installation.preflight(&["--output=json"], &[&flag]).await;
+    assert_messages(
+        &report(&hidden),
+        "error",
+        &["the objects of /configmaps are in the main storage cluster"],
+    );
+
     // Another list of servers for the main cluster.
     let url = installation.etcd.url();
     installation

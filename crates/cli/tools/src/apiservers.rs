@@ -3,8 +3,8 @@
 use crate::api_client::{ApiClient, ApiError};
 use http::StatusCode;
 use pintle_command::failure::{Failure, failed};
-use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_meta::{KubernetesVersion, Value};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -31,6 +31,14 @@ impl Apiserver {
         Apiserver::behind(&ApiClient::of_kubeconfig(kubeconfig).map_err(failed)?, named).await
     }
 
+    /// The server of the current context of a kubeconfig.
+    ///
+    /// # Errors
+    /// If the kubeconfig is invalid.
+    pub fn of_kubeconfig(kubeconfig: &Path) -> Result<Apiserver, Failure> {
+        ApiClient::of_kubeconfig(kubeconfig).map(Apiserver).map_err(failed)
+    }
+
     /// Like [`all`](Self::all), with the credentials of a client.
     pub(crate) async fn behind(entry: &ApiClient, named: &[String]) -> Result<Vec<Apiserver>, Failure> {
         let mut urls = named.to_vec();
@@ -55,6 +63,22 @@ impl Apiserver {
         let body = self.0.get(path).await.map_err(failed)?;
         Ok(String::from_utf8_lossy(&body).into_owned())
     }
+
+    /// The Kubernetes version that the server is or emulates.
+    ///
+    /// # Errors
+    /// If `/version` does not tell it.
+    pub async fn version(&self) -> Result<KubernetesVersion, Failure> {
+        version_in(&self.get("/version").await?).ok_or_else(|| failed("/version has no minor version"))
+    }
+}
+
+/// In upstream's emulation, `minor` is that of the program. Vendors append a `+` to it.
+fn version_in(text: &str) -> Option<KubernetesVersion> {
+    let document = parse(text.as_bytes()).ok()?;
+    let minors = ["emulationMinor", "minor"].map(|field| document.text_at(&[field]));
+    let minor = minors.into_iter().find(|minor| !minor.is_empty())?;
+    minor.trim_end_matches('+').parse().ok().map(KubernetesVersion::new)
 }
 
 /// URLs of the endpoints of the Service `kubernetes`; at least one.
@@ -93,5 +117,18 @@ mod tests {
 
         assert_eq!(urls_of(&parse(slice).unwrap()), ["https://10.0.0.2:6443", "https://[fd00::1]:6443"]);
         assert!(urls_of(&parse(br#"{"ports": null, "endpoints": null}"#).unwrap()).is_empty());
+    }
+
+    #[test]
+    fn emulated_version_wins() {
+        let cases = [
+            (r#"{"minor": "36", "emulationMinor": "35"}"#, Some(35)),
+            (r#"{"minor": "32+"}"#, Some(32)),
+            (r#"{"minor": ""}"#, None),
+            ("<html>", None),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(version_in(text).map(KubernetesVersion::minor), expected, "{text}");
+        }
     }
 }

@@ -59,7 +59,10 @@ pub fn serve_in_process(
     let served = Prepared::new(&args).and_then(|prepared| {
         let (options, _warnings) = prepared.options(&settings.flags)?;
         let faults = options.faults.clone();
-        let ready = async |address, kubeconfig: &Path| ready(address, kubeconfig, faults);
+        let ready = async |address, kubeconfig: &Path| {
+            ready(address, kubeconfig, faults);
+            Ok(())
+        };
         runtime::block_on_multi_thread(serve(&prepared, options, settings.stopping, ready))
     });
     served.map_err(|failure| failure.to_string())

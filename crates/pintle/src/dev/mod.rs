@@ -39,6 +39,7 @@ use pintle_command::runtime;
 use pintle_faults::Rules;
 use pintle_meta::KubernetesVersion;
 use pintle_storage::Storage;
+use pintle_tools::apiservers::Apiserver;
 use pintle_tools::load::{self, Existing};
 use pintle_tools::manifests::{self, Manifest};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -92,7 +93,7 @@ pub(crate) struct DevArgs {
     /// Path to the directory for objects, certificates and kubeconfig; a start creates it
     #[arg(long, global = true, value_name = "DIR", default_value = DEFAULT_DATA_DIR)]
     data_dir: PathBuf,
-    /// Kubernetes version to serve, such as 1.35 [default: 1.36]
+    /// Kubernetes version to serve, such as 1.35 [default: that of the stored objects, or 1.36]
     #[arg(
         long,
         value_name = "VERSION",
@@ -217,7 +218,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     for warning in warnings {
         tracing::warn!("{warning}");
     }
-    cluster::run(&prepared, size, options.feature_gates.version())
+    cluster::run(&prepared, size)
 }
 
 /// Runs the API server and its storage in this process.
@@ -236,7 +237,6 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
         (!prepared.args.in_memory).then(|| directory.storage())
     };
     let details = prepared.greeting_details(&directory.audit_log());
-    let version = options.feature_gates.version();
     let shown_options = options.clone();
     let greet = async |address, kubeconfig: &Path| {
         greeting::print(&match &prepared.copy {
@@ -246,8 +246,12 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
                     contents.unwrap_or_else(|error| format!("The copy can't be described: {error}\n"));
                 copy.greeting(&shown_options, address, kubeconfig, &(contents + &details))
             }
-            None => greeting::greeting(version, address, kubeconfig, &details, storage.as_deref()),
+            None => {
+                let version = served_version(kubeconfig).await?;
+                greeting::greeting(version, address, kubeconfig, &details, storage.as_deref())
+            }
         });
+        Ok(())
     };
 
     runtime::serve_api(async {
@@ -255,6 +259,11 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
         let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
         serve(prepared, options, shutdown.signals(), greet).await
     })
+}
+
+/// The version that a started server has. Without a setting, storage has chosen it.
+async fn served_version(kubeconfig: &Path) -> Result<KubernetesVersion, Failure> {
+    Apiserver::of_kubeconfig(kubeconfig)?.version().await
 }
 
 /// All that exists before a server starts.
@@ -406,7 +415,7 @@ async fn serve(
     prepared: &Prepared<'_>,
     options: Options,
     stopping: ShutdownSignals,
-    ready: impl AsyncFnOnce(SocketAddr, &Path),
+    ready: impl AsyncFnOnce(SocketAddr, &Path) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let archive = prepared.archive(&prepared.directory.archive(false))?;
     let (storage_sender, storage_receiver) = oneshot::channel();
@@ -440,7 +449,7 @@ async fn serve(
             faults.set(rules);
         }
         if let Some(kubeconfig) = kubeconfig {
-            ready(address, &kubeconfig).await;
+            ready(address, &kubeconfig).await.inspect_err(|_| stopped.cancel())?;
         }
         if let Some(config) = config_of_copy
             && let Ok(storage) = storage_receiver.await

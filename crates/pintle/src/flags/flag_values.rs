@@ -12,7 +12,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// Values by flag name. All values were validated by `FlagValues::read`, so the getters do not fail.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct FlagValues {
     /// In command-line order; the last value wins, except for lists.
     values: BTreeMap<&'static str, Vec<String>>,

@@ -93,7 +93,7 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     (
         "emulated-version",
         "Kubernetes version of the server, such as 1.35 or kube=1.35; without it, \
-         PINTLE_KUBERNETES_VERSION or else 1.36",
+         PINTLE_KUBERNETES_VERSION, or else the version that storage records. A new cluster gets 1.36",
     ),
     (
         "min-compatibility-version",

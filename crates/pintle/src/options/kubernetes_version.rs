@@ -3,9 +3,10 @@
 use super::OptionErrors;
 use super::feature_gates::COMPONENT;
 use crate::flags::FlagValues;
+use pintle_config::FeatureGates;
 use pintle_meta::{EffectiveVersion, KubernetesVersion};
 
-/// The versions that the server runs with.
+/// The versions that the server runs with. Without a setting, they hold until it has read the record in storage.
 ///
 /// Upstream: component-base/compatibility.effectiveVersion.Validate
 pub(crate) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> EffectiveVersion {
@@ -31,6 +32,21 @@ pub(crate) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> EffectiveVe
         }
     }
     effective
+}
+
+/// Whether the flag or the variable names a version.
+pub(super) fn is_set(flags: &FlagValues) -> bool {
+    flags.version_variable.is_some() || !flags.list("emulated-version").is_empty()
+}
+
+/// The feature gates of a server without a setting, once it knows its version.
+///
+/// # Errors
+/// All errors that the flags have in this version.
+pub(crate) fn gates_in(flags: &FlagValues, version: KubernetesVersion) -> Result<FeatureGates, String> {
+    let mut flags = flags.clone();
+    flags.version_variable = Some(version.to_string());
+    super::read(&flags).map(|(options, _)| options.feature_gates).map_err(|errors| errors.to_string())
 }
 
 /// Version that `--emulated-version` names, even if this server can't serve it.

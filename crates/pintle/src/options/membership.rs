@@ -23,6 +23,7 @@ pub(super) fn read(
 
     MembershipConfig {
         hostname: errors.take(hostname()),
+        has_version_setting: super::kubernetes_version::is_set(flags),
         endpoint_reconciler: errors.take(endpoint_reconciler(flags)),
         peer_address: errors.take(peer_address(flags, warnings)),
         peer_ca: flags.path("peer-ca-file"),

@@ -28,6 +28,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
     let controllers = ControllersConfig { root_ca: flags.path("root-ca-file") };
 
     let mut options = Options {
+        flags: flags.clone(),
         bind_address,
         advertise_address: network::advertise(flags, ip, &mut errors),
         membership: membership::read(flags, &mut errors, &mut warnings),

@@ -16,6 +16,8 @@ use std::time::Duration;
 /// Options of one API server.
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
+    /// The flags of these options. A server reads them again if storage records another Kubernetes version.
+    pub(crate) flags: crate::flags::FlagValues,
     /// Address and port to listen on; port 0 is any free port.
     pub(crate) bind_address: SocketAddr,
     /// IP address on which the server is advertised to members of the cluster.

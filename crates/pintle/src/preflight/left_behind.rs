@@ -4,7 +4,7 @@
 use super::report::{Area, Finding, Report, Severity};
 use super::source::NamedSource;
 use crate::options::StorageOptions;
-use pintle_catalog::storage_keys::placement_keys;
+use pintle_catalog::storage_keys::{place_keys, placement_keys};
 use pintle_storage::{is_custom_prefix, override_covers};
 use std::collections::BTreeSet;
 
@@ -23,10 +23,13 @@ pub(super) fn check(
     }
 
     let keys_of = |named: &NamedSource| keys_below(named, &storage.prefix);
-    let fences = format!("{}{}/", storage.prefix, placement_keys::FENCES);
+    let of_every_cluster =
+        [placement_keys::FENCES, place_keys::MARK].map(|prefix| format!("{}{prefix}/", storage.prefix));
+    let is_of_every_cluster =
+        |key: &[u8]| of_every_cluster.iter().any(|prefix| key.starts_with(prefix.as_bytes()));
     for (index, named) in sources.iter().enumerate() {
         let mut left = keys_of(named)?;
-        left.retain(|key| serving_cluster(key, &routes) != index && !key.starts_with(fences.as_bytes()));
+        left.retain(|key| serving_cluster(key, &routes) != index && !is_of_every_cluster(key));
 
         // Two lists of servers may lead to one cluster, or to one that was restored from a snapshot of the other.
         let serving: BTreeSet<usize> = left.iter().map(|key| serving_cluster(key, &routes)).collect();

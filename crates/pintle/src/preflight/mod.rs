@@ -15,6 +15,7 @@ mod left_behind;
 mod logged;
 mod manifest;
 mod progress;
+mod refusals;
 mod report;
 mod requests;
 mod running;

@@ -64,9 +64,7 @@ pub(super) fn read(
 }
 
 async fn ask(server: &Apiserver, needs_metrics: bool) -> Result<RunningServer, Failure> {
-    let version = version_in(&server.get("/version").await?);
-    let version = version.ok_or_else(|| failed("/version has no minor version"))?;
-
+    let version = server.version().await?;
     let metrics = if needs_metrics { server.get("/metrics").await? } else { String::new() };
     Ok(RunningServer { url: server.url().to_owned(), version, metrics })
 }
@@ -102,14 +100,6 @@ fn renewed_leases(list: &str) -> Result<usize, Failure> {
     Ok(times.iter().filter(|time| latest - **time <= LEASE_AGE_MAX_MICROS).count())
 }
 
-/// In upstream's emulation, `minor` is that of the program. Vendors append a `+` to it.
-fn version_in(text: &str) -> Option<KubernetesVersion> {
-    let document = parse(text.as_bytes()).ok()?;
-    let minors = ["emulationMinor", "minor"].map(|field| document.text_at(&[field]));
-    let minor = minors.into_iter().find(|minor| !minor.is_empty())?;
-    minor.trim_end_matches('+').parse().ok().map(KubernetesVersion::new)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -125,18 +115,5 @@ mod tests {
         assert_eq!(renewed_leases(list).ok(), Some(2));
         assert_eq!(renewed_leases(r#"{"items": []}"#).ok(), Some(0));
         assert!(renewed_leases("<html>").is_err());
-    }
-
-    #[test]
-    fn emulated_version_wins() {
-        let cases = [
-            (r#"{"minor": "36", "emulationMinor": "35"}"#, Some(35)),
-            (r#"{"minor": "32+"}"#, Some(32)),
-            (r#"{"minor": ""}"#, None),
-            ("<html>", None),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(version_in(text).map(KubernetesVersion::minor), expected, "{text}");
-        }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::report::{Area, Finding, Report, Severity};
 use super::source::{NamedSource, Source, etcd_clusters};
-use super::{left_behind, progress, skew};
+use super::{left_behind, progress, refusals, skew};
 use crate::options::StorageOptions;
 use crate::stored_values::{Visitor, inspect_all};
 use pintle_apiserver::{ValueInspector, ValueRemark, VersionChange};
@@ -48,6 +48,7 @@ pub(super) fn check(
     let scanned = open(storage, snapshots, runtime.handle()).and_then(|sources| {
         scan.read_all(&sources, &storage.prefix)?;
         left_behind::check(&sources, storage, report)?;
+        refusals::check(&sources, config, storage, report)?;
         Ok(sources)
     });
     match scanned {
@@ -139,6 +140,9 @@ fn check_other_content(named: &NamedSource, prefix: &str, report: &mut Report) {
     match source.auth() {
         Ok(auth) if auth == Default::default() => {}
         Ok(auth) => {
+            if auth.enabled {
+                report.found_users();
+            }
             // Only a user with the role `root` may count the users.
             let is_hidden = auth.enabled && auth.users == 0;
             let found = if is_hidden { "authentication enabled".to_owned() } else { auth.to_string() };

@@ -13,7 +13,7 @@ mod run;
 #[cfg(test)]
 mod test_log;
 
-pub use run::{OidcError, ServeConnections, StartError, run, run_without_port};
+pub use run::{GatesOfVersion, OidcError, ServeConnections, StartError, VersionError, run, run_without_port};
 
 pub use inspect::{InspectedValue, OriginalSettings, ValueInspector, ValueRemark, VersionChange};
 

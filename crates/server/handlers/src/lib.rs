@@ -17,8 +17,8 @@ pub use request::route::build_info;
 pub use request::write::clients::controller::{ControllerAuthorizer, ControllerClient};
 pub use request::write::clients::loopback::ManagedLoopback;
 pub use server::{
-    AccessControl, Allocations, Apis, Flows, History, KeyCheck, Lifecycle, Monitoring, Network,
-    SERVER_PREFIXES, Server, ServerStorage, ShutdownSignals, StartHook, StorageHealth,
+    AccessControl, Allocations, Apis, DataCheck, DataChecks, Flows, History, KeyCheck, Lifecycle, Monitoring,
+    Network, SERVER_PREFIXES, Server, ServerStorage, ShutdownSignals, StartHook, StorageHealth,
 };
 pub use test_server::{test_config, test_server};
 

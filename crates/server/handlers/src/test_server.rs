@@ -1,7 +1,9 @@
 //! A server without a listener, for the tests of this crate and of the loops above it.
 
 use crate::request::write::clients::loopback::Loopback;
-use crate::server::{AccessControl, Apis, Flows, Lifecycle, Monitoring, Network, Server, ServerStorage};
+use crate::server::{
+    AccessControl, Apis, DataCheck, DataChecks, Flows, Lifecycle, Monitoring, Network, Server, ServerStorage,
+};
 use pintle_admission::Admission;
 use pintle_auth::{Authentication, Authorization, Rbac};
 use pintle_config::{
@@ -40,6 +42,7 @@ pub fn test_server(
     let aggregation = Aggregation::new(&config.aggregation, &services);
     let kubelets = Kubelets::load(&Default::default(), &config.egress);
     let encryption = Arc::new(Encryption::without_keys(&config.storage_prefix));
+    let data_checks = Arc::new(DataChecks::new(&storage, &DataCheck::Passed));
 
     Arc::new(Server {
         sources: Sources,
@@ -54,7 +57,7 @@ pub fn test_server(
         flows: Flows::new(config.serving.concurrency),
         apis: Apis::new(&config, &cache, &services, aggregation.expect("default settings are valid"))
             .expect("default settings are valid"),
-        storage: ServerStorage::new(storage, cache, encryption, config.expiry),
+        storage: ServerStorage::new(storage, cache, encryption, data_checks, config.expiry),
         network: Network {
             address: config.bind_address,
             kubelets: kubelets.expect("default settings are valid"),

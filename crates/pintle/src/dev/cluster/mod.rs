@@ -36,7 +36,6 @@ use pintle_command::failure::Failure;
 use pintle_command::pki::Renewal;
 use pintle_command::runtime;
 use pintle_command::signals::Signals;
-use pintle_meta::KubernetesVersion;
 use plan::{ClusterSize, Plan};
 use process::{Event, ProcessSpec, last_lines, supervise};
 use std::fs::File;
@@ -62,11 +61,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// The error that prevented the start.
-pub(super) fn run(
-    prepared: &Prepared<'_>,
-    (members, apiservers): (usize, usize),
-    version: KubernetesVersion,
-) -> Result<(), Failure> {
+pub(super) fn run(prepared: &Prepared<'_>, (members, apiservers): (usize, usize)) -> Result<(), Failure> {
     let Prepared { args, directory, .. } = prepared;
     let home = directory.cluster();
     let size = ClusterSize { members, has_second_storage: args.second_storage, apiservers, port: args.port };
@@ -81,7 +76,7 @@ pub(super) fn run(
         // It outlives the processes, which need each other while they stop.
         let mut network = Network::new(rows.subscribe());
         let outcome = tokio::select! {
-            outcome = setup.run(prepared, version, &rows, &mut network, &mut processes) => outcome,
+            outcome = setup.run(prepared, &rows, &mut network, &mut processes) => outcome,
             () = signals.next() => Ok(()),
         };
 
@@ -118,7 +113,6 @@ impl Setup<'_> {
     async fn run(
         &self,
         prepared: &Prepared<'_>,
-        version: KubernetesVersion,
         rows: &watch::Sender<Vec<Row>>,
         network: &mut Network,
         processes: &mut Processes,
@@ -158,6 +152,7 @@ impl Setup<'_> {
 
         let kubeconfig = prepared.complete(&self.contexts()).await?;
         let details = prepared.greeting_details(&commands::audit_log(&self.home, "apiserver-*"));
+        let version = super::served_version(&kubeconfig).await?;
         let table = Table { rows: rows.borrow().clone(), version, data_dir_flag: self.data_dir_flag() };
         greeting::print(&table.greeting(&kubeconfig, &details, &self.home, &self.control()));
 

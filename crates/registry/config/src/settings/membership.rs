@@ -11,6 +11,8 @@ use std::time::Duration;
 pub struct MembershipConfig {
     /// Host name, from which the ID of the server is made.
     pub hostname: String,
+    /// Whether a flag or a variable has set the Kubernetes version. If not, the server takes the one that storage records.
+    pub has_version_setting: bool,
     /// How the endpoints of the Service `kubernetes` are found.
     pub endpoint_reconciler: EndpointReconciler,
     /// Address at which other API servers reach this one, if it is not the advertised one.

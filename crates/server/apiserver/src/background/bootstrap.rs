@@ -7,6 +7,7 @@
 mod api_services;
 
 use super::flow_control::{self, ConfigController, ensurer};
+use super::membership::version_record;
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::work_queue::WorkQueue;
 use super::{authentication_trust, repair, service_ranges, settings};
@@ -209,6 +210,7 @@ async fn start<'a>(
         controller.sync_at_start().await;
     }
     authentication_trust::update(server).await;
+    version_record::update_at_start(server).await;
     service_ranges::extend(server).await;
 
     // Before the first allocation: Services of older versions may have ClusterIPs that are not allocated yet.

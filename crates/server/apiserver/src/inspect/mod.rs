@@ -232,6 +232,12 @@ fn decode_object(resource: &Resource, bytes: &[u8]) -> Result<Value, StoredError
     form::from_stored(resource, storage, version.expect("a resource has a version"), bytes, REVISION)
 }
 
+/// Decodes a plain value of the built-in resource with this plural; `None` if it is no such object.
+pub(crate) fn decode_built_in(plural: &str, stored: &[u8]) -> Option<Value> {
+    let resource = catalog().resources().iter().find(|resource| resource.names.plural == plural)?;
+    decode_object(resource, stored).ok()
+}
+
 /// Remark on the version of bytes that can be decoded.
 fn remark_on_version(resource: &Resource, bytes: &[u8]) -> Option<ValueRemark> {
     let version = if resource.is_custom() {

@@ -5,6 +5,7 @@ mod authorization;
 mod cache_budget;
 mod cached_resources;
 mod connection_source;
+mod guard;
 mod left_behind;
 mod list_metrics;
 mod measured_storage;
@@ -20,12 +21,14 @@ mod tests;
 
 pub use authentication::OidcError;
 pub use connection_source::ServeConnections;
+pub use guard::VersionError;
 
 use crate::background;
 use authorization::ConfiguredAuthorizers;
 use connection_source::{BoundSource, ConnectionSource};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
+use guard::{CheckedStorage, Guard};
 use list_metrics::ListMetrics;
 use measured_storage::MeasuredStorage;
 use pintle_admission::{Admission, AdmissionConfigError};
@@ -34,18 +37,18 @@ use pintle_auth::{
     AuthenticationFileError, AuthorizationFileError, AuthorizerError, KeyFileError, LastModes,
     PolicyFileError, Rbac, TokenFileError,
 };
-use pintle_config::Config;
+use pintle_config::{Config, FeatureGates, default_gates};
 use pintle_encryption::{ConfigError, Encryption};
 use pintle_flowcontrol::memory::MemoryMonitor;
 use pintle_handlers::loopback::Loopback;
 use pintle_handlers::{
-    AccessControl, Allocations, Apis, Flows, Lifecycle, Monitoring, Network, RequestHandler, Server,
-    ServerStorage, ShutdownSignals,
+    AccessControl, Allocations, Apis, DataCheck, DataChecks, Flows, Lifecycle, Monitoring, Network,
+    RequestHandler, Server, ServerStorage, ShutdownSignals,
 };
-use pintle_meta::UngatedChange;
+use pintle_meta::{EffectiveVersion, KubernetesVersion, UngatedChange};
 use pintle_resources::{Aggregation, ClusterServices};
 use pintle_sources::Sources;
-use pintle_storage::{Storage, StorageClusters};
+use pintle_storage::StorageClusters;
 use pintle_telemetry::{ConfigReloads, Exporter, describe_metrics, revise_watch_metrics};
 use pintle_tls::TlsError;
 use pintle_transport::{KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections};
@@ -119,7 +122,14 @@ pub enum StartError {
     /// A key file of service accounts is missing or invalid.
     #[error("{0}")]
     ServiceAccountKeys(#[from] KeyFileError),
+    /// The server has no setting for its Kubernetes version, and needs one.
+    #[error("{0}")]
+    Version(#[from] VersionError),
 }
+
+/// The feature gates that the flags give in another Kubernetes version, or all errors that they have there. A server without
+/// a setting needs them if storage records that version.
+pub type GatesOfVersion<'a> = dyn Fn(KubernetesVersion) -> Result<FeatureGates, String> + 'a;
 
 /// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can
 /// connect, and `ready` with the listening address when all requests can be served: the watch cache is loaded
@@ -135,34 +145,48 @@ pub fn run<'a>(
     config: Config,
     storage: StorageClusters,
     exporter: Exporter,
+    gates_of: &'a GatesOfVersion<'a>,
     listening: fn(),
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
     let source = ConnectionSource::Port { listening };
-    Box::pin(restart::serve_with_restarts(config, storage, exporter, source, ready, stopping))
+    Box::pin(restart::serve_with_restarts(config, storage, exporter, source, gates_of, ready, stopping))
 }
 
-/// Like [`run`], but no port is opened: `serve` accepts the connections.
+/// Like [`run`], but no port is opened: `serve` accepts the connections. Another version gets its default gates.
 ///
 /// # Errors
 /// [`StartError`].
 pub fn run_without_port<'a>(
     config: Config,
-    storage: Arc<dyn Storage>,
+    storage: impl Into<StorageClusters>,
+    exporter: Exporter,
+    serve: &'a ServeConnections<'a>,
+    ready: Box<dyn FnOnce(SocketAddr) + 'a>,
+    stopping: ShutdownSignals,
+) -> LocalBoxFuture<'a, Result<(), StartError>> {
+    run_on_custom_source(config, storage.into(), exporter, serve, ready, stopping)
+}
+
+/// Not generic, so that it is compiled once.
+fn run_on_custom_source<'a>(
+    config: Config,
+    storage: StorageClusters,
     exporter: Exporter,
     serve: &'a ServeConnections<'a>,
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
     let source = ConnectionSource::Custom(serve);
-    Box::pin(restart::serve_with_restarts(config, storage.into(), exporter, source, ready, stopping))
+    let gates_of = &|version| Ok(default_gates(EffectiveVersion::of(version)));
+    Box::pin(restart::serve_with_restarts(config, storage, exporter, source, gates_of, ready, stopping))
 }
 
 /// Runs one server from its start to its shutdown. Returns the address on which it has listened.
 async fn start_and_serve(
     mut config: Config,
-    storage: StorageClusters,
+    clients: StorageClusters,
     exporter: Exporter,
     source: ConnectionSource<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
@@ -170,8 +194,10 @@ async fn start_and_serve(
     replacements: &restart::Replacements,
 ) -> Result<SocketAddr, StartError> {
     let encryption = Encryption::start(&config).await?;
-    let storage =
-        storage.map(|cluster| encryption.wrap(MeasuredStorage::wrap(cluster, &config.storage_prefix)));
+    let data_checks = Arc::new(DataChecks::new(&clients, &DataCheck::Pending));
+    // Innermost, because some readers go around the layer of encryption.
+    let storage = CheckedStorage::wrap(clients.clone(), &data_checks)
+        .map(|cluster| encryption.wrap(MeasuredStorage::wrap(cluster, &config.storage_prefix)));
 
     describe_metrics();
     if UngatedChange::WatchMetricsAreRevised.applies(config.feature_gates) {
@@ -230,7 +256,7 @@ async fn start_and_serve(
         },
         flows: Flows::new(config.serving.concurrency),
         apis: Apis::new(&config, &cache, &services, aggregation)?,
-        storage: ServerStorage::new(storage, cache, encryption, config.expiry),
+        storage: ServerStorage::new(storage, cache, encryption, data_checks, config.expiry),
         network: Network {
             address,
             kubelets,
@@ -247,6 +273,13 @@ async fn start_and_serve(
     let spawn = |work: BoxFuture<'static, ()>| {
         tasks.spawn(halt.clone().run_until_cancelled_owned(work));
     };
+    let guard = Arc::new(Guard {
+        server: Arc::clone(&server),
+        clusters: clients,
+        seen: Arc::clone(&replacements.seen),
+    });
+    spawn(Arc::clone(&guard).report_ending(replacements.ending.clone()).boxed());
+
     let stale_series = Arc::new(stale_series::StaleSeries::new(&server.storage.cache));
     let _observed = scrape::observe(&server, Arc::clone(&stale_series));
     spawn(stale_series.run(Arc::clone(&server)).boxed());
@@ -308,6 +341,7 @@ async fn start_and_serve(
         () = replacements.cut_drain_short(&phases) => {}
     }
 
+    guard.finish().await;
     finish(&server, &tasks, &halt).await;
     Ok(address)
 }

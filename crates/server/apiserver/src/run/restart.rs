@@ -1,14 +1,16 @@
-//! Restart of the API server after one of its storage clusters was restored or replaced. The watch cache and
-//! all that is built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of
-//! it is kept. If the cluster has only Events and Leases, just its part of the watch cache is reloaded.
+//! Restart of the API server whenever its `guard` ends it, above all after one of its storage clusters was restored or
+//! replaced. The watch cache and all that is built on it (roles, admission, CRDs, watches) rely on revisions that only
+//! increase, so none of it is kept. If the cluster has only Events and Leases, just its part of the watch cache is reloaded.
 //!
 //! Afterwards, watches from an earlier resourceVersion, or from one that storage has not reached, fail
 //! with 410. A client that returns only after storage has passed its resourceVersion is not noticed;
 //! `--bump-revision` prevents that.
 
 use super::connection_source::ConnectionSource;
-use super::{StartError, start_and_serve};
+use super::guard::{Ending, SeenData};
+use super::{GatesOfVersion, StartError, VersionError, start_and_serve};
 use futures_util::future::join_all;
+use pintle_catalog::storage_keys::SHORT_LIVED;
 use pintle_config::Config;
 use pintle_handlers::ShutdownSignals;
 use pintle_storage::{ClusterIndex, StorageClusters, Switchable};
@@ -18,24 +20,32 @@ use pintle_watchcache::WatchCache;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 /// Prefixes of resources of which authentication, authorization and admission keep no views or revisions.
 ///
 /// Custom resources are not among them. Their placements rest on fences that the new storage may lack, so a reloaded
 /// copy would respond with 404 for lost objects until the fences are read again. A start reads those first.
-const RELOADABLE_PREFIXES: [&str; 2] = ["events", "leases"];
+const RELOADABLE_PREFIXES: [&str; 2] = SHORT_LIVED;
 
 /// Time for open requests before a restart. It is short, because the port is closed meanwhile.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How one server learns of replaced storage.
+/// Metrics whose labels depend on the Kubernetes version.
+const METRICS_OF_A_VERSION: [&str; 2] = ["kubernetes_build_info", "kubernetes_feature_enabled"];
+
+/// How one server learns of replaced storage, and asks for its restart.
 #[derive(Clone)]
 pub(super) struct Replacements {
     /// Clusters that need no restart.
     reloadable: Vec<(ClusterIndex, Arc<Switchable>)>,
-    /// Cancelled when one of the others is replaced.
+    /// Cancelled when the restart begins.
     restarting: CancellationToken,
+    /// What the earlier servers of this process have seen.
+    pub(super) seen: Arc<SeenData>,
+    /// Takes the reason for the end of this server.
+    pub(super) ending: mpsc::Sender<Ending>,
 }
 
 impl Replacements {
@@ -77,6 +87,7 @@ pub(super) async fn serve_with_restarts(
     mut storage: StorageClusters,
     exporter: Exporter,
     source: ConnectionSource<'_>,
+    gates_of: &GatesOfVersion<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<(), StartError> {
@@ -88,9 +99,15 @@ pub(super) async fn serve_with_restarts(
     }
 
     let mut ready = Some(ready);
+    let seen = Arc::new(SeenData::default());
     loop {
-        let replacements =
-            Replacements { reloadable: reloadable.clone(), restarting: CancellationToken::new() };
+        let (ending, mut endings) = mpsc::channel(1);
+        let replacements = Replacements {
+            reloadable: reloadable.clone(),
+            restarting: CancellationToken::new(),
+            seen: Arc::clone(&seen),
+            ending,
+        };
         let signals = ShutdownSignals {
             announced: stopping.announced.child_token(),
             begun: stopping.begun.child_token(),
@@ -111,23 +128,43 @@ pub(super) async fn serve_with_restarts(
             &replacements,
         ));
 
-        let successor = tokio::select! {
+        let ending = tokio::select! {
             served = &mut serving => {
                 served?;
                 return Ok(());
             }
-            successor = storage.replaced() => successor,
+            Some(ending) = endings.recv() => ending,
         };
 
-        tracing::warn!("restarting the API server on the restored or replaced storage");
+        let mut failure = None;
+        match ending {
+            Ending::Replaced(successor) => {
+                tracing::warn!("restarting the API server on the restored or replaced storage");
+                storage = successor;
+            }
+            Ending::DataIsBack => {
+                tracing::warn!("restarting the API server, because it has found its objects")
+            }
+            Ending::OtherVersion(version) => {
+                tracing::info!(%version, "restarting the API server as the Kubernetes version that storage records");
+                match gates_of(version) {
+                    Ok(gates) => config.feature_gates = gates,
+                    Err(errors) => failure = Some(VersionError::InvalidFlags { version, errors }),
+                }
+                exporter.retain(|key| !METRICS_OF_A_VERSION.contains(&key.name()));
+            }
+            Ending::NoVersion(error) => failure = Some(error),
+        }
+
         replacements.restarting.cancel();
         signals.begun.cancel();
         // With port 0 in the settings, clients know the port that was chosen.
         config.bind_address = serving.await?;
+        if let Some(error) = failure {
+            return Err(error.into());
+        }
         if stopping.announced.is_cancelled() || stopping.begun.is_cancelled() {
             return Ok(());
         }
-
-        storage = successor;
     }
 }

@@ -10,7 +10,7 @@ pub(crate) use lifecycle::OpenWatch;
 pub use lifecycle::{Lifecycle, ShutdownSignals, StartHook};
 pub use monitoring::Monitoring;
 pub(crate) use monitoring::{CommitTimes, FailingChecks, InFlightGuard, record_health_check};
-pub use storage::{History, KeyCheck, SERVER_PREFIXES, ServerStorage, StorageHealth};
+pub use storage::{DataCheck, DataChecks, History, KeyCheck, SERVER_PREFIXES, ServerStorage, StorageHealth};
 
 use arc_swap::{ArcSwap, Guard};
 use futures_util::future::BoxFuture;

@@ -4,14 +4,12 @@ use super::copy::{OBJECTS_PER_TXN, PAGE_SIZE, count, key_text};
 use super::error::MoveError::{self, Source, Target};
 use super::transfer::Transfer;
 use futures_util::TryStreamExt;
-use pintle_catalog::storage_keys::SERVER_KEY_PREFIXES;
+use pintle_catalog::storage_keys::{SERVER_KEY_PREFIXES, SHORT_LIVED};
 use pintle_sources::Sources;
 use pintle_storage::{KeyRange, KeyValue, Op, OpResponse, RangeRequest, Revision, Txn, read_pages};
 
 /// Most revisions by which the target is raised. Each takes a write.
 const RAISE_MAX: u64 = 1_000_000;
-/// Prefixes of Events and Leases. They own no objects, so their deletion does not spread.
-const SHORT_LIVED: [&str; 2] = ["events", "leases"];
 
 /// One revision of each cluster.
 #[derive(Clone, Copy, Debug)]

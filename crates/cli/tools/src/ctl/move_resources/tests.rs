@@ -66,6 +66,17 @@ async fn objects_move_with_higher_revisions_and_without_history() {
 }
 
 #[tokio::test]
+async fn move_to_the_main_cluster_deletes_the_record_of_a_resource_without_objects() {
+    let (second, main) = (Memory::new(), Memory::new());
+    for prefix in ["deployments", "pods"] {
+        put(&main, &format!("/registry/pintle-places/{prefix}"), "mark").await;
+    }
+
+    Transfer::new(&second, &main, "/registry/", &[resource("apps/*").unwrap()]).run().await.unwrap();
+    assert_eq!(contents(&main).await, ["/registry/pintle-places/pods=mark"]);
+}
+
+#[tokio::test]
 async fn events_keep_their_time_to_live() {
     let source = Memory::new();
     let target = Memory::new();

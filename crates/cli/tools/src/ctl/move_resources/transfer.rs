@@ -1,4 +1,4 @@
-//! The steps of a move. Each can be repeated, and only the last one deletes objects.
+//! The steps of a move. Each can be repeated, and objects are deleted only after all were copied.
 //!
 //! API servers find custom resources by a [record](pintle_catalog::storage_keys::placement_keys) in the main cluster,
 //! which the move writes or deletes. So one of the two clusters must be the main one.
@@ -8,7 +8,7 @@ use super::copy::{Copier, Moved, OBJECTS_PER_TXN, PAGE_SIZE, count};
 use super::error::MoveError::{self, Source, Target};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use pintle_catalog::storage_keys::placement_keys::prefix_of_crd;
-use pintle_catalog::storage_keys::{OverriddenResource, SERVER_KEY_PREFIXES, placement_keys};
+use pintle_catalog::storage_keys::{OverriddenResource, SERVER_KEY_PREFIXES, place_keys, placement_keys};
 use pintle_command::terminal::progress_bar;
 use pintle_sources::Sources;
 use pintle_storage::{
@@ -82,6 +82,11 @@ impl<'a> Transfer<'a> {
         let behind = self.check().await?;
 
         self.raise_target(behind).await?;
+        if !self.merges {
+            // A server that waits for the objects would serve the first copies, and report the others as deleted.
+            self.write_for_built_in(|prefix| Op::put(place_keys::moving(self.storage_prefix, prefix), ""))
+                .await?;
+        }
         let moved = self.copy().await?;
         if !self.merges {
             self.compact_target().await?;
@@ -91,6 +96,10 @@ impl<'a> Transfer<'a> {
         self.check_no_api_servers(started).await?;
         self.switch_custom_resources(started.source).await?;
         self.delete_from_source(started.source).await?;
+
+        // If the target is the main cluster. API servers correct only the records of resources that still have objects.
+        self.write_for_built_in(|prefix| Op::delete(place_keys::record(self.storage_prefix, prefix))).await?;
+        self.write_for_built_in(|prefix| Op::delete(place_keys::moving(self.storage_prefix, prefix))).await?;
         Ok(moved)
     }
 
@@ -125,6 +134,16 @@ impl<'a> Transfer<'a> {
             Ok(_) | Err(StorageError::Compacted { .. }) => Ok(()),
             Err(error) => Err(Target(error)),
         }
+    }
+
+    /// Writes one key of the target for each moved resource whose place API servers check.
+    async fn write_for_built_in(&self, op: impl Fn(&str) -> Op) -> Result<(), MoveError> {
+        let moved = place_keys::checked_resources().filter(|(_, prefix)| self.prefixes.contains(*prefix));
+        let success: Vec<Op> = moved.map(|(_, prefix)| op(prefix)).collect();
+        if !success.is_empty() {
+            self.target.txn(Txn { success, ..Txn::new() }).await.map_err(Target)?;
+        }
+        Ok(())
     }
 
     /// Deletes all objects, unless one was written after `started`.

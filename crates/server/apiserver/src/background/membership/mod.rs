@@ -7,6 +7,7 @@
 //! balancing/        hands connections over to API servers that have fewer
 //! identity_lease    Lease `kube-system/apiserver-...`
 //! expired_leases    deletes identity leases of servers that are gone
+//! version_record    the Kubernetes version for servers without a setting
 //! ```
 //! Addresses and the Lease are published when the server is ready, and removed when a shutdown begins.
 //! A shutdown lets the write that has begun end first, because storage could apply a cancelled one after the removal.
@@ -19,6 +20,7 @@ mod key_changes;
 mod peer_endpoint;
 pub(super) mod peers;
 mod server_key;
+pub(super) mod version_record;
 
 use super::work_queue::WorkQueue;
 use futures_util::FutureExt;
@@ -40,7 +42,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The loops that publish something. At a shutdown they remove it, and requests are served until then.
-pub(super) fn start(server: &Arc<Server>) -> [BoxFuture<'static, ()>; 3] {
+pub(super) fn start(server: &Arc<Server>) -> [BoxFuture<'static, ()>; 4] {
     server.lifecycle.start_hooks.add(StartHook::PeerEndpoint);
     for hook in [StartHook::IdentityLease, StartHook::IdentityLeaseGarbageCollector] {
         server.lifecycle.start_hooks.pass(hook);
@@ -51,6 +53,7 @@ pub(super) fn start(server: &Arc<Server>) -> [BoxFuture<'static, ()>; 3] {
         endpoints::run(shared()).boxed(),
         peer_endpoint::run(shared()).boxed(),
         identity_lease::run(shared()).boxed(),
+        version_record::run(shared()).boxed(),
     ]
     .map(|publishing| server.lifecycle.pre_shutdown_hooks.track_future(publishing).boxed())
 }

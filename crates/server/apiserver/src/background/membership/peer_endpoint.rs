@@ -23,6 +23,8 @@ const ID_LABEL: &str = "apiserverIdentity";
 const RESOURCES_ANNOTATION: &str = "pintle.dev/resources";
 /// Annotation with the custom resources in its `--etcd-servers-overrides`.
 const OVERRIDES_ANNOTATION: &str = "pintle.dev/custom-overrides";
+/// Annotation with the Kubernetes version of a server that has a setting for it.
+const VERSION_ANNOTATION: &str = "pintle.dev/version-setting";
 /// Annotation with the number of connections that the server could hand over. An unready server has none, because
 /// it can't take those of others.
 const CONNECTIONS_ANNOTATION: &str = "pintle.dev/connections";
@@ -83,6 +85,11 @@ pub(super) fn parse(object: &Value) -> PeerKey {
     }
 }
 
+/// The Kubernetes version that a server is set to; empty without a setting.
+pub(super) fn version_setting_in(object: &Value) -> &str {
+    object.text_at(&["metadata", "annotations", VERSION_ANNOTATION])
+}
+
 /// Number of connections in the key of a server.
 pub(super) fn connections_in(object: &Value) -> Option<usize> {
     // 32 bits, so that no sum overflows.
@@ -105,6 +112,9 @@ fn object(server: &Server, address: Option<SocketAddr>) -> Value {
     let mut annotations = Map::new();
     if is_ready(server) {
         annotations.insert(CONNECTIONS_ANNOTATION, server.network.movable_connections.count().to_string());
+    }
+    if server.config.membership.has_version_setting {
+        annotations.insert(VERSION_ANNOTATION, server.config.feature_gates.version().to_string());
     }
     annotations.insert(OVERRIDES_ANNOTATION, overrides.join(","));
     annotations.insert(RESOURCES_ANNOTATION, server.apis.peers.own_resources());

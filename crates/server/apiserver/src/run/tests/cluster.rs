@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use pintle_config::{Config, ControllersConfig, Egress, EgressSelector};
 use pintle_handlers::test_config;
 use pintle_storage::memory::{Memory, TxnHook};
-use pintle_storage::{KeyRange, RangeRequest, Storage, Txn, TxnResponse};
+use pintle_storage::{KeyRange, RangeRequest, Storage, StorageClusters, Txn, TxnResponse};
 use pintle_testkit::pki::Subject;
 use std::future::pending;
 use std::sync::Arc;
@@ -61,6 +61,12 @@ impl Cluster {
         let server = self.spawn(config);
         server.until("/readyz", 200).await;
         server
+    }
+
+    /// Starts a server that keeps the resources with these prefixes in `second`. It runs when the test next waits.
+    pub(super) fn spawn_with_override(&self, second: &Arc<Memory>, prefixes: &[&str]) -> TestServer {
+        let clusters = StorageClusters::from(self.storage.clone()).with_override(second.clone(), prefixes);
+        TestServer::spawn(self.config(1), clusters)
     }
 
     /// The value of a key; empty if there is none.

@@ -53,8 +53,11 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
         Check::new("log", !(server.config.log_is_blocked)(), "logging blocked"),
     ];
 
+    // After a restart, the server would no longer know that its storage has had other data.
+    let waits_for_data = path == "livez" && server.storage.data_checks.refusal().is_some();
     for cluster in server.storage.clusters.indexes() {
-        checks.push(storage_health(server, cluster));
+        let health = storage_health(server, cluster);
+        checks.push(if waits_for_data { Check { outcome: Ok(()), ..health } } else { health });
         if is_readyz {
             checks.push(storage_readiness(server, cluster));
         }
@@ -72,7 +75,8 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
 
     // A restart would only delay a long start. One that waits for a key must stay up, so that it can be repaired.
     let is_in_grace_period = server.lifecycle.started.elapsed() <= server.config.livez_grace_period;
-    let is_starting = path == "livez" && (is_in_grace_period || server.storage.key_checks.has_failure());
+    let is_waiting = waits_for_data || server.storage.key_checks.has_failure();
+    let is_starting = path == "livez" && (is_in_grace_period || is_waiting);
     for (hook, has_passed) in server.lifecycle.start_hooks.all() {
         checks.push(Check::new(hook.check_name(), has_passed || is_starting, "not finished"));
     }

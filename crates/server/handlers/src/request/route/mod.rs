@@ -27,6 +27,7 @@ mod peers;
 mod status_pages;
 mod top;
 mod ui;
+mod unknown_data;
 mod version;
 
 pub use version::build_info;
@@ -92,6 +93,7 @@ pub(crate) async fn route(
     if info.path.starts_with("/apis//") {
         return Ok(not_found());
     }
+    unknown_data::check(&server, info).await?;
     if let Some(extension) = aggregation::extension_of(&server, &info.path)? {
         return Box::pin(aggregation::proxy(server, extension, request)).await;
     }

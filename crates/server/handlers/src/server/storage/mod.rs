@@ -1,14 +1,17 @@
 //! Storage as one server sees it.
 
+mod data_checks;
 mod history;
 mod old_values;
 mod shared_leases;
 
+pub use data_checks::{DataCheck, DataChecks};
 pub use history::History;
 
 use parking_lot::RwLock;
+use pintle_catalog::storage_keys::place_keys::{MARK, PLACES};
 use pintle_catalog::storage_keys::placement_keys::{FENCES, RECORDS};
-use pintle_catalog::storage_keys::{AUTHORS, MASTER_LEASES, PEER_LEASES, RANGES, REVOCATIONS};
+use pintle_catalog::storage_keys::{AUTHORS, MASTER_LEASES, PEER_LEASES, RANGES, REVOCATIONS, VERSION};
 use pintle_config::ExpiryConfig;
 use pintle_encryption::{Encryption, MissingKey};
 use pintle_storage::{ClusterIndex, StorageClusters};
@@ -18,9 +21,9 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 /// Keys that API servers keep for themselves: their addresses, allocated node ports and ClusterIPs, the
-/// placements of custom resources, the users of writes, and revocation lists.
-pub const SERVER_PREFIXES: [&str; 7] =
-    [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES, AUTHORS, REVOCATIONS];
+/// places of resources, the users of writes, revocation lists, and the Kubernetes version.
+pub const SERVER_PREFIXES: [&str; 10] =
+    [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES, PLACES, MARK, AUTHORS, REVOCATIONS, VERSION];
 
 /// The storage clusters, with their watch cache, encryption and health.
 pub struct ServerStorage {
@@ -32,6 +35,8 @@ pub struct ServerStorage {
     pub encryption: Arc<Encryption>,
     /// Whether `encryption` had the keys of the stored values at the start.
     pub key_checks: KeyChecks,
+    /// Whether the clusters have the expected data. `clusters` obeys them already.
+    pub data_checks: Arc<DataChecks>,
     /// What the requests for history share.
     pub history: History,
     /// Storage leases of objects that expire.
@@ -63,6 +68,7 @@ impl ServerStorage {
         clusters: StorageClusters,
         cache: Arc<WatchCache>,
         encryption: Arc<Encryption>,
+        data_checks: Arc<DataChecks>,
         expiry: ExpiryConfig,
     ) -> ServerStorage {
         ServerStorage {
@@ -73,11 +79,17 @@ impl ServerStorage {
             clusters,
             cache,
             encryption,
+            data_checks,
         }
     }
 
-    /// Results of the last health check of a storage cluster.
+    /// Results of the last health check of a storage cluster. A refusal counts for the main one, which no probe excludes.
     pub fn health(&self, cluster: ClusterIndex) -> StorageHealth {
+        if cluster == ClusterIndex::MAIN
+            && let Some(reason) = self.data_checks.refusal()
+        {
+            return StorageHealth { health: Err(reason.to_string()), readiness: Err(reason.to_string()) };
+        }
         self.health[cluster.get()].read().clone()
     }
 
