@@ -42,6 +42,7 @@ impl Gate {
 
         let mut variables = BTreeMap::from([
             (SEED, seed.to_string().into()),
+            ("PROPTEST_RNG_SEED", seed.to_string().into()),
             // One build is both the lint and the build of the tests.
             ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver".into()),
             // Backtraces would push the messages of failed tests off the screen.

@@ -2,7 +2,6 @@ use super::*;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
-use proptest::test_runner::RngSeed;
 
 const LANES: [Lane; 3] = [Lane::Short, Lane::Sliced, Lane::Body];
 
@@ -13,6 +12,13 @@ struct Flood {
     cost: Duration,
     concurrency: usize,
     lane: Lane,
+}
+
+impl Flood {
+    /// If not, the rest of each batch goes to other flows, whatever the shares: the thread does not idle for a flow.
+    fn fills_a_batch(&self) -> bool {
+        self.lane != Lane::Short || self.cost * u32::try_from(self.concurrency).unwrap() >= SLICE
+    }
 }
 
 /// One thread that runs the turns of floods.
@@ -109,7 +115,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
     /// Neither the cost of its polls, nor the number of its requests, nor a late start gets a flow more.
     #[test]
@@ -117,6 +123,7 @@ proptest! {
         let mut model = Model::new(floods);
         model.run_for(Duration::from_millis(200));
         model.start(late);
+        prop_assume!(model.floods.iter().all(Flood::fills_a_batch));
         model.run_for(Duration::from_secs(1));
 
         // One poll of a flow with 5 shares is worth 20 of a flow with 100.
@@ -179,6 +186,18 @@ proptest! {
         }
         prop_assert!(queue.flows.is_empty() && queue.order.is_empty());
         prop_assert!(accounts.iter().all(|account| account.queue_key() == 0));
+    }
+}
+
+#[test]
+fn flow_that_can_not_use_its_share_never_waits_for_a_second_batch() {
+    let cost = SLICE / 5;
+    let single = Flood { shares: 100, cost, concurrency: 1, lane: Lane::Short };
+    let mut model = Model::new(vec![single.clone(), Flood { shares: 5, concurrency: 29, ..single }]);
+    model.run_for(Duration::from_millis(50));
+
+    for _ in 0..1000 {
+        assert!(model.run_batch().contains(&0));
     }
 }
 
