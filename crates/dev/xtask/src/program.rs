@@ -2,6 +2,7 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
+use pintle_meta::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -62,6 +63,17 @@ pub(crate) fn stdout(command: &mut Command) -> Result<Vec<u8>, Failure> {
 /// Like [`stdout`], as text without the last line break.
 pub(crate) fn printed(command: &mut Command) -> Result<String, Failure> {
     Ok(String::from_utf8_lossy(&stdout(command)?).trim_end().to_owned())
+}
+
+/// Runs `cargo metadata` with further arguments.
+///
+/// # Errors
+/// Same as [`stdout`], or if it prints no JSON.
+pub(crate) fn cargo_metadata(arguments: &[&str]) -> Result<Value, Failure> {
+    let mut command = cargo(&["metadata", "--format-version=1"]);
+    let printed = stdout(command.args(arguments))?;
+    pintle_meta::value::parse(&printed)
+        .map_err(|error| failure(&command, format!("printed no JSON: {error}")))
 }
 
 /// Whether a program is installed. `question` is a harmless argument, such as `--version`.

@@ -2,9 +2,8 @@
 
 use crate::failure::Failure;
 use crate::file::read_text;
-use crate::program::{cargo, printed};
+use crate::program::{cargo, cargo_metadata, printed};
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -104,10 +103,7 @@ fn parse_line(line: &str) -> Option<(usize, String)> {
 }
 
 fn manifests(host: &str) -> Result<BTreeMap<String, Value>, Failure> {
-    let mut command =
-        cargo(&["metadata", "--locked", "--format-version=1", FEATURES, "--filter-platform", host]);
-    let metadata = parse(printed(&mut command)?.as_bytes())
-        .map_err(|error| Failure::Found(format!("`cargo metadata` printed no JSON: {error}")))?;
+    let metadata = cargo_metadata(&["--locked", FEATURES, "--filter-platform", host])?;
 
     let id = |package: &Value| format!("{}@{}", package.text_at(&["name"]), package.text_at(&["version"]));
     Ok(metadata.items_at(&["packages"]).iter().map(|package| (id(package), package.clone())).collect())

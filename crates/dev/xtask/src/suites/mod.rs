@@ -11,7 +11,6 @@ pub(crate) mod soak;
 mod table;
 
 use crate::Outcome;
-use crate::failure::Failure;
 use crate::verify::Gate;
 use std::time::Duration;
 
@@ -40,15 +39,9 @@ pub(crate) enum Step {
     Program(fn(&Gate) -> Outcome),
 }
 
-/// The suite that a seed chooses.
-///
-/// # Errors
-/// If there is none to choose from.
-pub(crate) fn choose(suites: &[&'static Suite], seed: u64) -> Result<&'static Suite, Failure> {
-    let index = seed.checked_rem(suites.len() as u64);
-    index
-        .map(|index| suites[index as usize])
-        .ok_or_else(|| Failure::Found("--without leaves no suite".into()))
+/// The suite that a seed chooses, of at least one.
+pub(crate) fn choose(suites: &[&'static Suite], seed: u64) -> &'static Suite {
+    suites[(seed % suites.len() as u64) as usize]
 }
 
 /// The filter of nextest that matches the tests of all suites.
@@ -96,9 +89,8 @@ mod tests {
     fn seeds_choose_each_suite() {
         let all = Vec::from_iter(SUITES);
         for (seed, suite) in (all.len() as u64 * 1000..).zip(&all) {
-            assert_eq!(choose(&all, seed).unwrap().name, suite.name);
+            assert_eq!(choose(&all, seed).name, suite.name);
         }
-        assert!(choose(&[], 1).is_err());
     }
 
     #[test]

@@ -14,6 +14,10 @@ use std::process::Stdio;
 pub(super) const WITH_DOC_TESTS: &str =
     "--package=pintle-testing --package=pintle-testkit --package=pintle-features";
 
+/// The filter of nextest for the tests of `cargo tests`, which CI does not run a second time.
+pub(super) const README_TESTS: &str =
+    "binary(=command) | binary(=scripted) | binary(=cache) | binary(=pintle-conform)";
+
 /// Builds all programs and tests with clippy as the compiler, and returns the number of its warnings.
 ///
 /// Warnings are not denied, so that the tests can still run. Cargo repeats them for crates that it does not compile again.
@@ -65,6 +69,16 @@ pub(super) fn readme_tests(gate: &Gate) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn filter_names_the_programs_of_the_alias() {
+        let config = include_str!("../../../../../.cargo/config.toml");
+        let alias = config.lines().find_map(|line| line.strip_prefix("tests = ")).unwrap().trim_matches('"');
+        let programs = alias.split(' ').filter_map(|word| word.split_once('='));
+
+        let filters = Vec::from_iter(programs.map(|(_, name)| format!("binary(={name})")));
+        assert_eq!(filters.join(" | "), README_TESTS);
+    }
 
     #[test]
     fn warning_of_a_library_and_of_its_tests_counts_once() {

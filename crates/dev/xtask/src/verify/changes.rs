@@ -2,7 +2,7 @@
 
 use super::{ALL_TESTS, areas, tiers};
 use crate::failure::Failure;
-use crate::program::{self, cargo};
+use crate::program;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -65,9 +65,7 @@ fn git(arguments: &[&str]) -> Result<Vec<String>, Failure> {
 }
 
 fn packages() -> Result<Vec<(String, PathBuf)>, Failure> {
-    let printed = program::stdout(&mut cargo(&["metadata", "--no-deps", "--format-version=1"]))?;
-    let metadata = pintle_meta::value::parse(&printed)
-        .map_err(|error| Failure::Found(format!("`cargo metadata` has printed no JSON: {error}")))?;
+    let metadata = program::cargo_metadata(&["--no-deps"])?;
 
     let top = metadata.text_at(&["workspace_root"]);
     let packages = metadata.items_at(&["packages"]).iter().map(|package| {

@@ -79,20 +79,21 @@ impl Args {
         let has = |names: &[String], suite: &Suite| {
             names.iter().any(|name| name == suite.name || name == ALL_SUITES)
         };
-        let allowed = SUITES.iter().filter(|suite| !has(&self.without, suite));
+        let is_wanted = |suite: &&Suite| (self.all || has(&self.suite, suite)) && !has(&self.without, suite);
 
-        if self.all {
-            return suites::choose(&Vec::from_iter(allowed), seed).map(Scope::All);
+        if self.all || !self.suite.is_empty() {
+            let wanted = Vec::from_iter(SUITES.iter().filter(is_wanted));
+            if wanted.is_empty() {
+                return Err(Failure::Found("--without leaves no suite".to_owned()));
+            }
+            return Ok(if self.all {
+                Scope::All(suites::choose(&wanted, seed))
+            } else {
+                Scope::Suites(wanted)
+            });
         }
         if let Some(tier) = self.tier {
             return Ok(Scope::Tier(tier));
-        }
-        if !self.suite.is_empty() {
-            let named = Vec::from_iter(allowed.filter(|suite| has(&self.suite, suite)));
-            if named.is_empty() {
-                return Err(Failure::Found("--without leaves no suite".to_owned()));
-            }
-            return Ok(Scope::Suites(named));
         }
         if !self.names.is_empty() {
             return Ok(Scope::Names(&self.names));
@@ -147,8 +148,9 @@ impl Run {
             }
             Scope::All(suite) => {
                 self.examples();
-                self.tier(Tier::Logic, ALL_TESTS);
-                self.tier(Tier::Processes, ALL_TESTS);
+                let others = format!("{ALL_TESTS} - ({})", build::README_TESTS);
+                self.tier(Tier::Logic, &others);
+                self.tier(Tier::Processes, &others);
                 self.suite(suite);
             }
             Scope::Tier(tier) => self.tier(*tier, ALL_TESTS),
@@ -208,7 +210,9 @@ impl Run {
                 let outcome = match step {
                     suites::Step::Tests(filter) => test(gate, filter),
                     suites::Step::Shape(shape) => {
-                        test(&gate.with("PINTLE_TEST_SHAPE", shape), &suites::shapes::filter(shape))
+                        let gate = gate.with("PINTLE_TEST_SHAPE", shape);
+                        let tested = test(&gate, &suites::shapes::filter(shape));
+                        tested.and_then(|()| suites::shapes::check_lines(shape, &results.names()))
                     }
                     suites::Step::Program(run) => run(gate),
                 };

@@ -45,6 +45,10 @@ impl Results {
         self.0.len()
     }
 
+    pub(super) fn names(&self) -> Vec<&str> {
+        self.0.iter().map(|test| test.name.as_str()).collect()
+    }
+
     /// The last line of a run.
     pub(super) fn counts(&self) -> String {
         let passed = self.with(&Verdict::Passed).count();
