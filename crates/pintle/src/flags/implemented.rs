@@ -281,7 +281,8 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ("token-auth-file", "File with static bearer tokens (CSV): token,user,uid,\"group1,group2\""),
     (
         "authorization-mode",
-        "Ordered list of authorization modes: AlwaysAllow, AlwaysDeny, ABAC, Webhook, RBAC, Node",
+        "Ordered list of authorization modes: AlwaysAllow, AlwaysDeny, ABAC, Webhook, RBAC, Node. \
+         Required without --authorization-config",
     ),
     (
         "authorization-policy-file",

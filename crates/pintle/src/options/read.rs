@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn defaults_are_those_of_kube_apiserver() {
-        let (options, warnings) = options(&[]).unwrap();
+        let (options, warnings) = options(&["--authorization-mode=AlwaysAllow"]).unwrap();
         assert_eq!(options.bind_address.to_string(), "0.0.0.0:6443");
         assert_eq!(options.tls.certificate, Certificate::SelfSigned("/var/run/kubernetes".into()));
         assert_eq!(options.authorization.modes, [AuthorizationMode::AlwaysAllow]);
@@ -169,6 +169,7 @@ mod tests {
     #[test]
     fn all_errors_are_reported_at_once() {
         let errors = options(&[
+            "--authorization-mode=RBAC",
             "--secure-port=70000",
             "--request-timeout=-1s",
             "--goaway-chance=0.5",
