@@ -108,6 +108,7 @@ async fn no_request_turns_faults_on_and_no_reachable_server_has_them() {
     cluster.ok("GET", CONFIG_MAPS, "").await;
 
     let mut command = tokio::process::Command::new(pintle());
-    command.args(["apiserver", MEMORY, "--advertise-address=127.0.0.1"]).env("PINTLE_FAULTS", "none");
+    command.args(["apiserver", MEMORY, "--advertise-address=127.0.0.1", "--authorization-mode=RBAC"]);
+    command.env("PINTLE_FAULTS", "none");
     program::run(command, "", Duration::from_secs(120)).await.assert_failure("can't listen on 0.0.0.0");
 }

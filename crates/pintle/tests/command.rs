@@ -41,9 +41,18 @@ fn invalid_flags_exit_with_status_1_and_an_error_on_standard_error() {
             &["apiserver", "--etcd-server=a"],
             "error: unknown flag: --etcd-server\nhelp: a similar flag exists: '--etcd-servers'\n",
         ),
-        (&["apiserver"], "error: no storage is configured: set --etcd-servers=URL,..."),
+        (&["apiserver"], "error: no authorizer is configured: set --authorization-mode=Node,RBAC"),
         (
-            &["apiserver", "--etcd-servers=http://127.0.0.1:2379", "--embedded-storage=/data"],
+            &["apiserver", "--authorization-mode=RBAC"],
+            "error: no storage is configured: set --etcd-servers=URL,...",
+        ),
+        (
+            &[
+                "apiserver",
+                "--authorization-mode=RBAC",
+                "--etcd-servers=http://127.0.0.1:2379",
+                "--embedded-storage=/data",
+            ],
             "error: --embedded-storage and --etcd-servers can not be combined\n",
         ),
     ];

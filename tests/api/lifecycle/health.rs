@@ -153,6 +153,7 @@ mod long {
         let mut server = Command::new(pintle_tests::pintle());
         server.args(["apiserver", "--bind-address=127.0.0.1", "--secure-port=0", "--v=4", MEMORY]);
         server.args(["--advertise-address=127.0.0.1", "--shutdown-delay-duration=1h"]);
+        server.arg("--authorization-mode=RBAC");
         server.arg(directory.write_flag("--token-auth-file", "t", "a-token-for-tests,a,1,system:masters\n"));
         server.arg(format!("--cert-dir={}", directory.path().display())).stderr(Stdio::piped());
 

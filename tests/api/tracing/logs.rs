@@ -84,7 +84,13 @@ async fn json_lines_can_be_parsed() {
 async fn split_log_writes_information_to_standard_output() {
     let directory = Directory::new();
     let mut command = tokio::process::Command::new(pintle());
-    command.args(["apiserver", MEMORY, "--bind-address=127.0.0.1", "--secure-port=0"]);
+    command.args([
+        "apiserver",
+        MEMORY,
+        "--bind-address=127.0.0.1",
+        "--secure-port=0",
+        "--authorization-mode=RBAC",
+    ]);
     command.args(["--advertise-address=127.0.0.1", "--log-text-split-stream", "--log-flush-frequency=100ms"]);
     command.arg("--log-text-info-buffer-size=64Ki").arg(format!("--cert-dir={}", directory.path().display()));
     let mut log = RunningProgram::start(command);

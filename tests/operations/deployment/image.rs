@@ -89,7 +89,7 @@ async fn program_runs_with_the_files_of_the_image_only() {
     let mut server = Command::new("chroot");
     server.args(user).args(["/usr/bin/pintle", "apiserver", "--embedded-storage=/var/lib/pintle/storage"]);
     server.args(["--cert-dir=/var/lib/pintle/pki", "--bind-address=127.0.0.1", "--secure-port=0"]);
-    server.arg("--advertise-address=127.0.0.1");
+    server.args(["--advertise-address=127.0.0.1", "--authorization-mode=RBAC"]);
     let server = Process::spawn(server, directory.path().join("server.log"));
     eventually!(server.log().contains("serving address=")).await;
     server.stop().await;

@@ -84,6 +84,7 @@ async fn api_server_is_ready_without_its_storage() {
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",
         "--secure-port=0",
+        "--authorization-mode=RBAC",
     ]);
 
     let server = Process::spawn(command, manager.directory.path().join("log"));

@@ -16,7 +16,7 @@ Examples:
   One of several API servers on etcd or `pintle storage`:
     pintle apiserver --etcd-servers=https://a:2379,https://b:2379 \\
       --etcd-cafile=etcd-ca.crt --etcd-certfile=client.crt \\
-      --etcd-keyfile=client.key ...
+      --etcd-keyfile=client.key --authorization-mode=Node,RBAC ...
 
   A development server with generated certificates:
     pintle dev

@@ -10,6 +10,9 @@ use std::time::Duration;
 /// Timeout of requests to the webhook of `--authorization-webhook-config-file`.
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
+const NO_AUTHORIZER: &str = "no authorizer is configured: set --authorization-mode=Node,RBAC or --authorization-config. \
+                             With --authorization-mode=AlwaysAllow, every user and every Pod may do everything";
+
 /// Reads the authorizers.
 pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> AuthorizationConfig {
     if let Some(config_file) = flags.path("authorization-config") {
@@ -37,12 +40,14 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> Authorizati
 }
 
 fn modes(flags: &FlagValues, errors: &mut OptionErrors) -> Vec<AuthorizationMode> {
-    if !flags.has("authorization-mode") {
-        return vec![AuthorizationMode::AlwaysAllow];
+    let names = flags.list("authorization-mode");
+    // kube-apiserver defaults to AlwaysAllow, with which the token of any Pod reads all Secrets.
+    if names.is_empty() {
+        errors.add(NO_AUTHORIZER);
     }
 
     let mut modes = Vec::new();
-    for name in flags.list("authorization-mode") {
+    for name in names {
         match AuthorizationMode::ALL.iter().find(|mode| mode.name() == name) {
             None => {
                 let known = AuthorizationMode::ALL.map(AuthorizationMode::name).join(", ");
@@ -53,10 +58,6 @@ fn modes(flags: &FlagValues, errors: &mut OptionErrors) -> Vec<AuthorizationMode
             }
             Some(mode) => modes.push(*mode),
         }
-    }
-
-    if modes.is_empty() && errors.0.is_empty() {
-        errors.add("--authorization-mode must name at least one mode");
     }
     modes
 }
@@ -109,7 +110,7 @@ mod tests {
     #[test]
     fn modes_are_read_in_order() {
         let cases: [(&[&str], &[AuthorizationMode]); 4] = [
-            (&[], &[AlwaysAllow]),
+            (&["--authorization-mode=AlwaysAllow"], &[AlwaysAllow]),
             (&["--authorization-mode=Node,RBAC"], &[Node, Rbac]),
             (&["--authorization-mode=AlwaysDeny"], &[AlwaysDeny]),
             (&["--authorization-config=a.yaml"], &[]),
@@ -121,13 +122,14 @@ mod tests {
 
     #[test]
     fn invalid_modes_are_errors() {
-        let cases: [(&[&str], &str); 6] = [
+        let cases: [(&[&str], &str); 7] = [
             (
                 &["--authorization-mode=Rbac"],
                 "--authorization-mode \"Rbac\" is not a valid mode; there are ABAC, AlwaysAllow, AlwaysDeny, Node, RBAC, Webhook",
             ),
             (&["--authorization-mode=RBAC,RBAC"], "--authorization-mode has RBAC more than once"),
-            (&["--authorization-mode="], "--authorization-mode must name at least one mode"),
+            (&[], NO_AUTHORIZER),
+            (&["--authorization-mode="], NO_AUTHORIZER),
             (&["--authorization-mode=ABAC"], "--authorization-mode=ABAC needs --authorization-policy-file"),
             (
                 &["--authorization-mode=RBAC", "--authorization-webhook-config-file=a"],

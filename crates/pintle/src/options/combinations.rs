@@ -95,7 +95,9 @@ mod tests {
     use super::*;
 
     fn read(line: &str) -> Result<Vec<String>, OptionErrors> {
-        let line = format!("--embedded-storage=memory --advertise-address=192.0.2.7 {line}");
+        let line = format!(
+            "--embedded-storage=memory --advertise-address=192.0.2.7 --authorization-mode=RBAC {line}"
+        );
         let flags = FlagValues::from_words(&Vec::from_iter(line.split(' '))).unwrap();
         crate::options::read(&flags).map(|(_, warnings)| warnings)
     }
