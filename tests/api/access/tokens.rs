@@ -11,10 +11,10 @@ async fn send(server: &Apiserver, token: &str, method: &str, path: &str, body: &
 }
 
 #[tokio::test]
-async fn groups_in_a_token_file_are_not_trimmed() {
+async fn token_has_the_groups_of_its_record() {
     let directory = Directory::new();
     let tokens = "a-token-for-tests,admin,1,system:masters\n\
-        t1,bob,2,\"dev, system:masters\"\nt2,eve,3,\"dev,system:masters\"\n";
+        t1,bob,2,\"dev,ops\"\nt2,eve,3,\"dev,system:masters\"\n";
     let server =
         Apiserver::in_memory(&[&directory.write_flag("--token-auth-file", "tokens.csv", tokens)]).await;
 

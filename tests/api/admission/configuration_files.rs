@@ -1,5 +1,4 @@
-//! No part of a configuration file is dropped silently: it applies, stops the start, or is named in a
-//! warning.
+//! No part of a configuration file is dropped silently: it applies, or stops the start.
 
 use super::start;
 use crate::fixtures::{PODS, plain_pod};
@@ -15,84 +14,40 @@ fn file_flag(directory: &Directory, flag: &str, text: &str) -> String {
     directory.write_flag(&format!("--{flag}"), flag, text)
 }
 
-fn assert_warning(log: &str, file: &str, text: &str) {
-    assert!(log.lines().any(|line| line.contains(file) && line.contains(text)), "{file}: {text}\n{log}");
-}
-
 #[tokio::test]
-async fn ignored_admission_settings_are_named_and_the_others_apply() {
+async fn first_document_that_is_not_empty_is_read() {
     let directory = Directory::new();
-    let selectors =
-        "PodNodeSelectorPluginConfig: {clusterDefaultNodeSelector: zone=a, clusterDefault: zone=b}";
-    directory.write("selectors.yaml", &format!("{EMPTY_DOCUMENT}{selectors}\nother: hunter2"));
+    let selectors = "PodNodeSelectorPluginConfig: {clusterDefaultNodeSelector: zone=a}";
+    directory.write("selectors.yaml", &format!("{EMPTY_DOCUMENT}{selectors}"));
 
-    let limits = json!({
-        "apiVersion": "eventratelimit.admission.k8s.io/v1alpha1", "kind": "Configuration", "metadata": {},
-        "limits": [{"type": "Server", "qps": 50, "burst": 50}],
-    });
-    let tolerations = json!({
-        "apiVersion": "podtolerationrestriction.admission.k8s.io/v1alpha1", "kind": "Configuration",
-        "whitelist": [{"operator": "Exists", "Key": "a"}],
-    });
-    let plugins = json!([
-        {"name": "PodNodeSelector", "path": "selectors.yaml"},
-        {"name": "PodNodeSelector", "path": "second.yaml"},
-        {"name": "EventRateLimit", "path": "limits.yaml", "configuration": limits},
-        {"name": "PodTolerationRestriction", "configuration": tolerations},
-        {"name": "ImagePolicyWebhook", "path": "images.yaml"},
-        {"name": "LimitRanger", "configuration": {}},
-        {"name": "PodSecurityPolicy"},
-    ]);
-
-    let text = format!("{ADMISSION}plugins: {plugins}{SECOND_DOCUMENT}");
-    let enabled = "--enable-admission-plugins=PodNodeSelector,EventRateLimit,PodTolerationRestriction";
-    let mut cluster = start(&[&file_flag(&directory, "admission-control-config-file", &text), enabled]).await;
-
-    let created = cluster.ok("POST", PODS, &plain_pod("p")).await;
-    assert_eq!(created.text_at(&["spec", "nodeSelector", "zone"]), "a");
-
-    let log = cluster.server.log().replace('\\', "");
-    for warning in [
-        "ignoring all from line 4",
-        r#""PodNodeSelector": only the first entry"#,
-        r#""EventRateLimit": path is not read"#,
-        r#"unknown field "metadata""#,
-        r#"toleration in whitelist: unknown field "Key""#,
-        r#""ImagePolicyWebhook": the plugin is not enabled"#,
-        r#""LimitRanger": the plugin has no settings"#,
-        r#""PodSecurityPolicy": the plugin is unknown"#,
-    ] {
-        assert_warning(&log, "admission-control-config-file", warning);
-    }
-    assert_warning(&log, "selectors.yaml", r#"unknown field "other""#);
-    assert_warning(&log, "selectors.yaml", "clusterDefault is neither");
-    assert!(!log.contains("hunter2"), "{log}");
-}
-
-#[tokio::test]
-async fn first_document_that_is_not_empty_is_read_and_later_ones_are_named() {
-    let directory = Directory::new();
     let head = "apiVersion: apiserver.config.k8s.io/v1\nkind: ";
     let files = [
+        (
+            "admission-control-config-file",
+            format!("{ADMISSION}plugins: [{{name: PodNodeSelector, path: selectors.yaml}}]"),
+        ),
         ("authentication-config", format!("{head}AuthenticationConfiguration")),
         (
             "authorization-config",
             format!("{head}AuthorizationConfiguration\nauthorizers: [{{type: RBAC, name: rbac}}]"),
         ),
-        ("tracing-config-file", format!("{head}TracingConfiguration\nendpoint: 127.0.0.1:1")),
         ("audit-policy-file", "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None}]".to_owned()),
+        // Only a file that protects nothing may have a second document.
+        (
+            "tracing-config-file",
+            format!("{head}TracingConfiguration\nendpoint: 127.0.0.1:1{SECOND_DOCUMENT}"),
+        ),
     ];
-    let flags = files
-        .each_ref()
-        .map(|(flag, text)| file_flag(&directory, flag, &format!("{EMPTY_DOCUMENT}{text}{SECOND_DOCUMENT}")));
+    let flags = files.map(|(flag, text)| file_flag(&directory, flag, &format!("{EMPTY_DOCUMENT}{text}")));
     let mut flags: Vec<&str> = flags.iter().map(String::as_str).collect();
-    flags.push("--audit-log-path=-");
+    flags.extend(["--audit-log-path=-", "--enable-admission-plugins=PodNodeSelector"]);
+    let mut cluster = start(&flags).await;
 
-    let log = start(&flags).await.server.log();
-    for (flag, _) in files {
-        assert_warning(&log, flag, "only the first document is read");
-    }
-    assert!(!log.contains("hunter2"), "{log}");
+    let created = cluster.ok("POST", PODS, &plain_pod("p")).await;
+    assert_eq!(created.text_at(&["spec", "nodeSelector", "zone"]), "a");
+
+    let log = cluster.server.log();
+    assert!(log.contains("only the first document is read") && !log.contains("hunter2"), "{log}");
 }
 
 #[tokio::test]
@@ -119,7 +74,9 @@ async fn restrictions_that_would_not_apply_stop_the_start() {
             format!("{ADMISSION}plugins: [{{name: PodSecurity}}]\nimagePolicy: {{}}"),
             r#"unknown field "imagePolicy""#,
         ),
-        (format!("{object}, \"plugins\": []}}"), "more settings follow the end of the JSON object"),
+        (format!("{object}, \"plugins\": []}}"), "the invalid text after the first document"),
+        (format!("{ADMISSION}{SECOND_DOCUMENT}"), "a second document begins in line 4"),
+        (format!("{ADMISSION}plugins: [{{name: ImagePolicyWebhook, path: a}}]"), "the plugin is not enabled"),
     ] {
         let directory = Directory::new();
         let flag = file_flag(&directory, "admission-control-config-file", &text);

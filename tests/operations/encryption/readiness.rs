@@ -146,18 +146,21 @@ async fn damaged_bootstrap_objects_do_not_stop_the_start() {
 async fn name_that_matches_no_resource_is_reported() {
     let directory = Directory::new();
     let config = ConfigFile(directory.path().join("keys.yaml"));
-    config.set_rules(&[("secret, pods, '*.apps', '*.app', widgets.example.com", key("aesgcm", "a"))]);
+    config.set_rules(&[(
+        "widget.example.com, pods, '*.apps', '*.example.org', widgets.example.com",
+        key("aesgcm", "a"),
+    )]);
     let mut api = Cluster::start_with(&["--embedded-storage=memory", &config.flag(), RELOAD]).await;
 
     let status = encryption(&api.server, "status").await;
-    let warning = "warning: `secret` in the configuration matches no resource";
+    let warning = "warning: `widget.example.com` in the configuration matches no resource";
     assert!(status.stderr.contains(warning), "{status:?}");
     api.server.until_logged("matches no resource", 3).await;
-    until_unmatched(&api, &["*.app", "secret", "widgets.example.com"]).await;
+    until_unmatched(&api, &["*.example.org", "widget.example.com", "widgets.example.com"]).await;
 
     define_widgets(&mut api).await;
-    config.set_rules(&[("secrets, '*.app', widgets.example.com", key("aesgcm", "a"))]);
-    until_unmatched(&api, &["*.app"]).await;
+    config.set_rules(&[("secrets, '*.example.org', widgets.example.com", key("aesgcm", "a"))]);
+    until_unmatched(&api, &["*.example.org"]).await;
 }
 
 async fn until_unmatched(api: &Cluster, expected: &[&str]) {

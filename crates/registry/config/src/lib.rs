@@ -15,5 +15,5 @@ pub use settings::{
     DeletionConfig, Egress, EgressSelector, EncryptionConfig, EndpointReconciler, ExpiryConfig,
     FailurePolicy, FrontProxyConfig, KubeletClient, LeaseTimes, MembershipConfig, NamedCertificate, Network,
     OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs, TcpProxy, TlsFiles, TlsVersion,
-    TokenWebhookConfig, after_json_object, check_single_document, read_egress_selector, warn_ignored,
+    TokenWebhookConfig, UnknownResource, check_resource_name, check_single_document, read_egress_selector,
 };

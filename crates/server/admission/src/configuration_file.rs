@@ -1,12 +1,13 @@
 //! The file of `--admission-control-config-file`, which has the settings of single plugins or names their
-//! files.
+//! files. A setting that would have no effect is an error, unless the flags disable its plugin by name.
 //!
 //! Upstream: admission.ReadAdmissionConfiguration
 
 use super::PLUGINS;
 use crate::dynamic::ManifestError;
 use crate::plugins::{SelectorError, TolerationsError};
-use pintle_config::{AdmissionConfig, ConfigurationKind, Gate, check_single_document, warn_ignored};
+use pintle_config::{AdmissionConfig, ConfigurationKind, Gate, check_single_document};
+use pintle_meta::field::aggregate;
 use pintle_meta::value::to_json;
 use pintle_meta::{FieldError, KubernetesVersion, Map, Str, Value};
 use pintle_schema::yaml::{self, Parsed, YamlError};
@@ -43,6 +44,9 @@ const VERSIONED: [&str; 8] = [
     "ValidatingAdmissionWebhook",
 ];
 
+/// Fields that have no settings. Files may have them although their plugin reads no Kubernetes object.
+const OBJECT_FIELDS: [&str; 3] = ["apiVersion", "kind", "metadata"];
+
 /// The flags of admission, and the entries of the file.
 #[derive(Debug)]
 pub(super) struct ConfigurationFile<'a> {
@@ -74,9 +78,7 @@ impl<'a> ConfigurationFile<'a> {
         let mut file = ConfigurationFile { flags, version, caches, entries: Vec::new() };
         if let Some(path) = &flags.file {
             file.entries = file.read_entries(path).map_err(AdmissionConfigError::of_file)?;
-            for warning in file.ignored_entries() {
-                warn_ignored(path, &warning);
-            }
+            file.check_entries().map_err(AdmissionConfigError::of_file)?;
         }
         Ok(file)
     }
@@ -131,7 +133,7 @@ impl<'a> ConfigurationFile<'a> {
 
         let has_entries = document.text_at(&["kind"]) == KINDS[0].kind && !document["plugins"].is_null();
         if has_entries || UNVERSIONED.iter().all(|reader| document.get(reader.key).is_none()) {
-            check_single_document(path, &text).map_err(SettingsError::Decode)?;
+            check_single_document(&text).map_err(SettingsError::Decode)?;
             let configuration = kind_of(&KINDS, &text).decode(&text).map_err(SettingsError::Decode)?;
             return Ok(configuration.items_at(&["plugins"]).to_vec());
         }
@@ -147,32 +149,38 @@ impl<'a> ConfigurationFile<'a> {
         Ok(entries)
     }
 
-    /// One text for each entry of which something has no effect, as in kube-apiserver.
-    fn ignored_entries(&self) -> Vec<String> {
-        let mut ignored = Vec::new();
+    /// Fails for the first entry of which kube-apiserver would ignore something.
+    fn check_entries(&self) -> Result<(), SettingsError> {
         for (at, entry) in self.entries.iter().enumerate() {
             let name = entry.text_at(&["name"]);
             let has_path = !entry.text_at(&["path"]).is_empty();
-            let has_configuration = !entry["configuration"].is_null();
+            let configuration = &entry["configuration"];
             let takes_settings =
                 VERSIONED.contains(&name) || UNVERSIONED.iter().any(|reader| reader.plugin == name);
 
-            let why = if !PLUGINS.iter().any(|plugin| plugin.name == name) {
-                "the plugin is unknown"
+            let problem = if !PLUGINS.iter().any(|plugin| plugin.name == name) {
+                EntryProblem::Unknown
             } else if !self.is_enabled(name) {
-                "the plugin is not enabled; see --enable-admission-plugins"
+                if self.flags.disabled.iter().any(|disabled| disabled == name) {
+                    tracing::warn!(
+                        plugin = name,
+                        "admission plugin is disabled; its settings have no effect"
+                    );
+                    continue;
+                }
+                EntryProblem::NotEnabled
             } else if self.entries[..at].iter().any(|earlier| earlier.text_at(&["name"]) == name) {
-                "only the first entry of a plugin is read"
-            } else if !takes_settings && (has_path || has_configuration) {
-                "the plugin has no settings"
-            } else if has_path && has_configuration {
-                "path is not read, because the entry has a configuration"
+                EntryProblem::Repeated
+            } else if !takes_settings && (has_path || !configuration.is_empty()) {
+                EntryProblem::NoSettings
+            } else if has_path && !configuration.is_null() {
+                EntryProblem::PathAndConfiguration
             } else {
                 continue;
             };
-            ignored.push(format!("settings of the admission plugin {name:?}: {why}"));
+            return Err(SettingsError::Entry { plugin: name.to_owned(), problem });
         }
-        ignored
+        Ok(())
     }
 }
 
@@ -185,67 +193,64 @@ impl PluginSettings<'_> {
         type_name: &str,
     ) -> Result<Value, SettingsError> {
         let Some(text) = &self.text else { return Ok(Value::Null) };
-        check_single_document(&self.path, text).map_err(SettingsError::Decode)?;
+        check_single_document(text).map_err(SettingsError::Decode)?;
         kind_of(kinds, text).decode_as(text, type_name).map_err(SettingsError::Decode)
     }
 
-    /// Like [`decode`](Self::decode), for a plugin whose unknown and duplicate fields kube-apiserver ignores.
-    pub(super) fn decode_leniently(
+    /// Like [`decode`](Self::decode), for a plugin whose unknown fields kube-apiserver ignores. Files that work there
+    /// may have `metadata`.
+    pub(super) fn decode_with_metadata(
         &self,
         kind: ConfigurationKind,
         type_name: &str,
     ) -> Result<Value, SettingsError> {
         let Some(text) = &self.text else { return Ok(Value::Null) };
-        check_single_document(&self.path, text).map_err(SettingsError::Decode)?;
-        let decoded = kind.decode_leniently(text, type_name).map_err(SettingsError::Decode)?;
+        check_single_document(text).map_err(SettingsError::Decode)?;
+        let mut decoded = kind.decode_leniently(text, type_name).map_err(SettingsError::Decode)?;
 
-        for error in &decoded.strict {
-            self.warn(&format!("{type_name}: {error}"));
+        decoded.strict.retain(|error| error != r#"unknown field "metadata""#);
+        if decoded.strict.is_empty() {
+            Ok(decoded.value)
+        } else {
+            Err(SettingsError::NoEffect(decoded.strict))
         }
-        Ok(decoded.value)
     }
 
-    /// The members of the object `key` in the first document of a configuration that has no kind.
+    /// The members of the object `key` in the only document of a configuration that has no kind.
     pub(super) fn unversioned(&self, key: &str) -> Result<Map, SettingsError> {
-        let text = self.text.as_deref().unwrap_or_default();
-        let first = yaml::first_document(text)?;
-        if let Some(warning) = &first.warning {
-            self.warn(&format!("{key}: {warning}"));
-        }
-
-        let mut members = Map::new();
-        self.merge_unversioned(key, &first.parsed, &mut members);
-        Ok(members)
+        check_single_document(self.text.as_deref().unwrap_or_default()).map_err(SettingsError::Decode)?;
+        self.unversioned_of_all_documents(key)
     }
 
-    /// Like [`unversioned`](Self::unversioned), for all documents. Later members replace earlier ones.
+    /// Like [`unversioned`](Self::unversioned), for any number of documents.
     pub(super) fn unversioned_of_all_documents(&self, key: &str) -> Result<Map, SettingsError> {
-        let documents = yaml::documents(self.text.as_deref().unwrap_or_default());
-        match documents.error {
-            Some(error) if documents.valid.is_empty() => return Err(error.into()),
-            Some(_) => self.warn(&format!("{key}: invalid text after document {}", documents.valid.len())),
-            None => {}
+        let text = self.text.as_deref().unwrap_or_default();
+        let documents = yaml::documents(text);
+        if let Some(error) = documents.error
+            && (documents.valid.is_empty() || check_single_document(text).is_err())
+        {
+            return Err(error.into());
         }
 
         let mut members = Map::new();
         for document in &documents.valid {
-            self.merge_unversioned(key, &document.parsed, &mut members);
+            self.merge_unversioned(key, &document.parsed, &mut members)?;
         }
         Ok(members)
     }
 
-    /// Adds the members of the object `key`, whose name may have any case, as for Go's decoder. Warns of all
-    /// else.
-    fn merge_unversioned(&self, key: &str, document: &Parsed, members: &mut Map) {
-        for duplicate in &document.duplicates {
-            self.warn(duplicate);
+    /// Adds the members of the object `key`, whose name may have any case, as for Go's decoder.
+    fn merge_unversioned(
+        &self,
+        key: &str,
+        document: &Parsed,
+        members: &mut Map,
+    ) -> Result<(), SettingsError> {
+        if !document.duplicates.is_empty() {
+            return Err(SettingsError::NoEffect(document.duplicates.clone()));
         }
-
         let Some(fields) = document.value.as_map() else {
-            if !document.value.is_null() {
-                self.warn(&format!("a document that is no object with the field {key}"));
-            }
-            return;
+            return Err(SettingsError::no_effect(format!("a document is no object with the field {key}")));
         };
 
         let is_shared_file = self.flags.file.as_ref() == Some(&self.path);
@@ -253,27 +258,22 @@ impl PluginSettings<'_> {
             if !name.eq_ignore_ascii_case(key) {
                 let is_for_other_plugin =
                     is_shared_file && UNVERSIONED.iter().any(|reader| name.as_str() == reader.key);
-                if !is_for_other_plugin {
-                    self.warn(&format!("unknown field {name:?} beside {key}"));
+                if is_for_other_plugin || OBJECT_FIELDS.contains(&name.as_str()) {
+                    continue;
                 }
-                continue;
+                return Err(SettingsError::no_effect(format!("unknown field {name:?} beside {key}")));
             }
 
             if !matches!(value, Value::Map(_) | Value::Null) {
-                self.warn(&format!("{key} is not an object"));
+                return Err(SettingsError::no_effect(format!("{key} is not an object")));
             }
             for (name, value) in value.as_map().into_iter().flat_map(Map::iter) {
-                let previous = members.insert(name.clone(), value.clone());
-                if previous.is_some() {
-                    self.warn(&format!("{key}.{name} is set again; the last value counts"));
+                if members.insert(name.clone(), value.clone()).is_some() {
+                    return Err(SettingsError::no_effect(format!("{key}.{name} is set twice")));
                 }
             }
         }
-    }
-
-    /// Logs that a part of the configuration has no effect.
-    pub(super) fn warn(&self, what: &str) {
-        warn_ignored(&self.path, what);
+        Ok(())
     }
 }
 
@@ -324,6 +324,11 @@ pub(crate) enum SettingsError {
     /// The text is not one document of the expected kind.
     #[error("{0}")]
     Decode(String),
+    /// Parts that kube-apiserver would ignore, without their values.
+    #[error("{}; that would have no effect, so correct or remove it", aggregate(.0))]
+    NoEffect(Vec<String>),
+    #[error("settings of the admission plugin {plugin:?}: {problem}")]
+    Entry { plugin: String, problem: EntryProblem },
     /// For all invalid values that need no variant of their own.
     #[error("{0}")]
     Field(Box<FieldError>),
@@ -350,6 +355,29 @@ pub(crate) enum SettingsError {
     Tolerations { field: &'static str, error: TolerationsError },
 }
 
+impl SettingsError {
+    pub(crate) fn no_effect(part: String) -> SettingsError {
+        SettingsError::NoEffect(vec![part])
+    }
+}
+
+/// Why an entry of `plugins` would have no effect.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(crate) enum EntryProblem {
+    #[error("the plugin is unknown; correct its name, or remove the entry")]
+    Unknown,
+    #[error(
+        "the plugin is not enabled; name it in --enable-admission-plugins, or in --disable-admission-plugins"
+    )]
+    NotEnabled,
+    #[error("the plugin has an earlier entry; merge the two")]
+    Repeated,
+    #[error("the plugin has no settings; remove the entry")]
+    NoSettings,
+    #[error("the entry has both a path and a configuration; remove one of them")]
+    PathAndConfiguration,
+}
+
 impl From<FieldError> for SettingsError {
     fn from(error: FieldError) -> SettingsError {
         SettingsError::Field(Box::new(error))
@@ -365,4 +393,72 @@ pub(crate) enum PathProblem {
     NoDirectory,
     #[error("unable to read: {0}")]
     Unreadable(io::Error),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plugins::{EventRateLimit, ImagePolicyWebhook, PodNodeSelector, PodTolerationRestriction};
+    use crate::testing::started;
+
+    fn check_entries(plugins: &str) -> Result<(), String> {
+        let flags =
+            AdmissionConfig { disabled: vec!["ResourceQuota".to_owned()], ..AdmissionConfig::default() };
+        let entries = yaml::parse(plugins.as_bytes()).unwrap().value.items_at(&[]).to_vec();
+        let version = KubernetesVersion::DEFAULT;
+        let file = ConfigurationFile { flags: &flags, version, caches: Caches::default(), entries };
+        file.check_entries().map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn entries_that_would_have_no_effect_are_refused() {
+        for (plugins, problem) in [
+            ("[{name: PodSecurty, path: a}]", EntryProblem::Unknown),
+            ("[{name: ImagePolicyWebhook, path: a}]", EntryProblem::NotEnabled),
+            ("[{name: PodSecurity}, {name: PodSecurity, path: a}]", EntryProblem::Repeated),
+            ("[{name: LimitRanger, path: a}]", EntryProblem::NoSettings),
+            ("[{name: PodSecurity, path: a, configuration: {}}]", EntryProblem::PathAndConfiguration),
+        ] {
+            let error = check_entries(plugins).unwrap_err();
+            assert!(error.ends_with(&problem.to_string()), "{plugins}: {error}");
+        }
+
+        let harmless = "[{name: ResourceQuota, path: a}, {name: LimitRanger, configuration: {}}]";
+        assert_eq!(check_entries(harmless), Ok(()));
+    }
+
+    #[test]
+    fn settings_that_would_have_no_effect_are_refused() {
+        let head = |group: &str| {
+            format!("apiVersion: {group}.admission.k8s.io/v1alpha1\nkind: Configuration\nmetadata: {{}}")
+        };
+        let limits = |text: &str| {
+            started(&format!("{}\n{text}", head("eventratelimit")), EventRateLimit::new).map(drop)
+        };
+        let tolerations = |text: &str| {
+            started(&format!("{}\n{text}", head("podtolerationrestriction")), PodTolerationRestriction::new)
+                .map(drop)
+        };
+        let selectors = |text: &str| started(text, PodNodeSelector::new).map(drop);
+        let images = |text: &str| started(text, ImagePolicyWebhook::new).map(drop);
+
+        limits("limits: [{type: Server, qps: 1, burst: 1}]").unwrap();
+        selectors("kind: Configuration\npodNodeSelectorPluginConfig: {a: zone=a}").unwrap();
+
+        for (outcome, part) in [
+            (limits("limits: [{type: User, qps: 1, burst: 1, cachesize: 9}]"), "\"limits[0].cachesize\""),
+            (tolerations("allowlist: []"), "unknown field \"allowlist\""),
+            (tolerations("whitelist: [{operator: Exists, Key: a}]"), "whitelist: unknown field \"Key\""),
+            (selectors("podNodeSelectorPluginConfig: {clusterDefault: zone=a}"), "clusterDefault is neither"),
+            (selectors("podNodeSelectorPluginConfig:\nshop: zone=a"), "unknown field \"shop\" beside"),
+            (selectors("podNodeSelectorPluginConfig: {a: zone=a, a: zone=b}"), "already set"),
+            (selectors("podNodeSelectorPluginConfig: {}\n---\na: ["), "yaml"),
+            (images("imagePolicy: {defaultAlow: false}"), "unknown field \"imagePolicy.defaultAlow\""),
+            (images("imagePolicy: {defaultAllow: true, DefaultAllow: false}"), "two spellings"),
+            (images("imagePolicy: {}\n---\nimagePolicy: {}"), "a second document"),
+        ] {
+            let error = outcome.unwrap_err().to_string();
+            assert!(error.contains(part), "{part}: {error}");
+        }
+    }
 }

@@ -16,6 +16,8 @@ pub(super) enum SettingError {
     Yaml(String),
     #[error("the file must be a YAML or JSON object")]
     FileNotAnObject,
+    #[error("correct or remove the parts that would have no effect: {}", .0.join("; "))]
+    NoEffect(Vec<String>),
 
     // Fields of a wrong type, by their paths.
     #[error("{0} must be an object")]

@@ -14,12 +14,14 @@ const FILE_FIELDS: [&str; 8] =
 /// Name of the extension of a cluster that a credential plugin gets.
 const EXEC_EXTENSION: &str = "client.authentication.k8s.io/exec";
 
-/// Settings of an entry, each with one that takes precedence over it.
-const OVERRIDDEN: [(&str, &str); 6] = [
+const EXEC_FIELDS: [&str; 7] =
+    ["apiVersion", "command", "args", "env", "installHint", "provideClusterInfo", "interactiveMode"];
+
+/// Settings of an entry, each with one that takes precedence over it. `token` is used while `tokenFile` is unreadable.
+const OVERRIDDEN: [(&str, &str); 5] = [
     ("certificate-authority", "certificate-authority-data"),
     ("client-certificate", "client-certificate-data"),
     ("client-key", "client-key-data"),
-    ("token", "tokenFile"),
     ("username", "tokenFile"),
     ("username", "token"),
 ];
@@ -95,8 +97,20 @@ impl User {
 }
 
 impl File {
-    /// Reads a file, and logs the documents and fields in it that have no effect. client-go ignores most of
-    /// them, too.
+    /// Reads the file of a webhook. A document or field that would have no effect is an error: it may be the CA that
+    /// verifies the webhook, or the credentials for it.
+    pub(super) fn read_strictly(path: &Path) -> Result<File, SettingError> {
+        File::parse_strictly(&std::fs::read(path)?)
+    }
+
+    fn parse_strictly(text: &[u8]) -> Result<File, SettingError> {
+        let mut ignored = Vec::new();
+        let file = File::parse(text, &mut ignored)?;
+        if ignored.is_empty() { Ok(file) } else { Err(SettingError::NoEffect(ignored)) }
+    }
+
+    /// Reads the file of a command, and logs the documents and fields in it that have no effect. kubectl shares the
+    /// file, and ignores most of them, too.
     pub(super) fn read(path: &Path) -> Result<File, SettingError> {
         let text = std::fs::read(path)?;
 
@@ -298,7 +312,7 @@ impl<'a> Fields<'a> {
             settings.report_ignored(ignored);
 
             if entries.contains_key(&name) {
-                tracing::warn!(entry = path, name, "kubeconfig file repeats a name; using its first entry");
+                ignored.push(format!("{path}, because an earlier entry has its name"));
             }
             entries.entry(name).or_insert(entry);
         }
@@ -309,6 +323,7 @@ impl<'a> Fields<'a> {
     fn report_ignored(&self, ignored: &mut Vec<String>) {
         let prefix = &self.prefix;
         ignored.extend(unknown_fields(self.object, prefix, &self.known));
+        ignored.extend(unknown_fields(&self.object["exec"], &format!("{prefix}exec."), &EXEC_FIELDS));
 
         let has = |field: &str| !self.object.text_at(&[field]).is_empty();
         for (field, other) in OVERRIDDEN {
@@ -361,6 +376,20 @@ mod tests {
     }
 
     #[test]
+    fn file_of_a_webhook_is_refused_if_a_part_would_have_no_effect() {
+        for (text, part) in [
+            ("clusters: [{cluster: {certificate-autority: a}}]", "clusters[0].cluster.certificate-autority"),
+            ("users: [{user: {exec: {command: a, arg: [b]}}}]", "users[0].user.exec.arg"),
+            ("users: [{name: a}, {name: a}]", "users[1], because an earlier entry has its name"),
+            ("users: []\n---\nusers: []", "from line 2"),
+        ] {
+            let error = File::parse_strictly(text.as_bytes()).unwrap_err().to_string();
+            assert!(error.contains(part), "{text}: {error}");
+        }
+        File::parse_strictly(b"preferences: {}\nusers: [{user: {token: a, tokenFile: b}}]").unwrap();
+    }
+
+    #[test]
     fn name_that_has_swallowed_a_value_is_not_shown() {
         let text = "users:\n- user:\n    token:hunter2 username: bob\n    password hunter2: x";
         let expected = "unknown field with a malformed name at \"users[0].user.*\"";
@@ -379,7 +408,7 @@ mod tests {
     #[test]
     fn overridden_settings_are_named() {
         let text = "clusters: [{cluster: {certificate-authority: a, certificate-authority-data: b}}]\n\
-                    users: [{user: {token: a, username: b, password: c}}, {user: {password: c}}]";
+                    users: [{user: {token: a, username: b, password: c}}, {name: b, user: {password: c}}]";
         let expected = [
             "field \"clusters[0].cluster.certificate-authority\", because certificate-authority-data is set",
             "field \"users[0].user.username\", because token is set",

@@ -89,7 +89,7 @@ impl Kubeconfig {
     /// [`KubeconfigError`] if the file can't be read, or has no valid current context.
     pub fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let directory = path.parent().unwrap_or(Path::new(""));
-        let config = File::read(path).and_then(|file| Kubeconfig::of_file(&file, directory));
+        let config = File::read_strictly(path).and_then(|file| Kubeconfig::of_file(&file, directory));
         config.map_err(|reason| KubeconfigError::in_file(path, &reason))
     }
 
@@ -303,7 +303,7 @@ impl KubeconfigUsers {
     /// # Errors
     /// [`KubeconfigError`] if the file can't be read or parsed.
     pub fn read(path: &Path) -> Result<KubeconfigUsers, KubeconfigError> {
-        let file = File::read(path).map_err(|reason| KubeconfigError::in_file(path, &reason))?;
+        let file = File::read_strictly(path).map_err(|reason| KubeconfigError::in_file(path, &reason))?;
         Ok(KubeconfigUsers { file, directory: path.parent().unwrap_or(Path::new("")).to_owned() })
     }
 

@@ -1,14 +1,12 @@
-//! Configuration files in the format of Kubernetes objects. For most kinds, unknown and duplicate fields are
-//! errors.
+//! Configuration files in the format of Kubernetes objects.
 //!
-//! A part of a file that has no effect is never dropped silently: it is an error, or a warning in the log. Warnings
-//! name lines and fields, never values, which may be secrets.
+//! Each word of a file on access, audit or encryption is honoured, or the file is refused. That includes unknown and
+//! duplicate fields, and further documents. Errors name lines and fields, never values, which may be secrets.
 
 use pintle_meta::{GroupVersion, Value};
 use pintle_schema::decode::{self, Decoded};
 use pintle_schema::yaml;
 use serde::de::IgnoredAny;
-use std::path::Path;
 
 /// Kind of a configuration file.
 #[derive(Clone, Copy, Debug)]
@@ -78,30 +76,32 @@ impl ConfigurationKind {
     }
 }
 
-/// Logs that a part of the file at `path` has no effect.
-pub fn warn_ignored(path: &Path, what: &str) {
-    tracing::warn!(file = %path.display(), "part of a configuration file has no effect: {what}");
-}
-
-/// Warns of all that follows the first document of a file, which kube-apiserver ignores, too. Syntax errors
-/// in that document are left to its decoder.
+/// Checks that nothing follows the first document of a file. kube-apiserver would ignore it, although it may be a
+/// restriction. Syntax errors in that document are left to its decoder.
 ///
 /// # Errors
-/// If settings follow a JSON object. kube-apiserver rejects that, and they may be restrictions.
-pub fn check_single_document(path: &Path, text: &[u8]) -> Result<(), String> {
-    let Ok(first) = yaml::first_document(text) else { return Ok(()) };
-    let Some(warning) = first.warning else { return Ok(()) };
-
-    if after_json_object(text).contains(&b':') {
-        return Err("more settings follow the end of the JSON object".to_owned());
+/// A text that quotes nothing of the file.
+pub fn check_single_document(text: &[u8]) -> Result<(), String> {
+    if matches!(after_json_object(text).trim_ascii(), b"," | b";") {
+        return Ok(());
     }
 
-    warn_ignored(path, &warning);
-    Ok(())
+    let documents = yaml::documents(text);
+    match (&documents.valid[..], documents.error) {
+        ([_, second, ..], _) => Err(format!(
+            "a second document begins in line {}, and would have no effect; merge it into the first, or remove it",
+            second.line
+        )),
+        ([_], Some(_)) => {
+            Err("the invalid text after the first document would have no effect; correct or remove it"
+                .to_owned())
+        }
+        _ => Ok(()),
+    }
 }
 
 /// What follows the JSON object that `text` begins with; nothing if it begins with none.
-pub fn after_json_object(text: &[u8]) -> &[u8] {
+fn after_json_object(text: &[u8]) -> &[u8] {
     if !text.trim_ascii_start().starts_with(b"{") {
         return &[];
     }
@@ -147,6 +147,25 @@ mod tests {
             ),
         ] {
             assert_eq!(decode(&format!("{head}{rest}")).unwrap_err(), error);
+        }
+    }
+
+    #[test]
+    fn only_comments_and_empty_documents_may_surround_the_document() {
+        for text in
+            ["---\n# Licence\n---\na: 1\n---\n# End\n", "{\"a\": 1},\n", "{\"a\": 1} # End", "a: [", ""]
+        {
+            assert_eq!(check_single_document(text.as_bytes()), Ok(()), "{text}");
+        }
+
+        for (text, place) in [
+            ("a: 1\n---\npassword: hunter2", "in line 2"),
+            ("{\"a\": 1}\n{\"password\": \"hunter2\"}", "in line 2"),
+            ("{\"a\": 1}, \"password\": \"hunter2\"}", "after the first document"),
+            ("a: 1\n---\npassword: *hunter2", "after the first document"),
+        ] {
+            let error = check_single_document(text.as_bytes()).unwrap_err();
+            assert!(error.contains(place) && !error.contains("hunter2"), "{text}: {error}");
         }
     }
 

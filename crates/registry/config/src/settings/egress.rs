@@ -2,7 +2,7 @@
 //! its proxies, because it would send requests for the cluster's addresses into its own network.
 
 use super::{Egress, EgressSelector, Network, TcpProxy};
-use crate::settings::ConfigurationKind;
+use crate::settings::{ConfigurationKind, check_single_document};
 use http::uri::Authority;
 use pintle_meta::field::aggregate;
 use pintle_meta::url::Url;
@@ -23,6 +23,7 @@ const KIND: ConfigurationKind = ConfigurationKind {
 /// # Errors
 /// Text with the first error of each entry.
 pub fn read_egress_selector(text: &[u8]) -> Result<EgressSelector, String> {
+    check_single_document(text)?;
     let document = KIND.decode(text)?;
 
     let mut selector = EgressSelector::default();
@@ -52,7 +53,13 @@ fn add_selection(selector: &mut EgressSelector, selection: &Value, path: &str) -
         return Err(FieldError::duplicate(name_path, &name.into()));
     }
 
-    *entry = Some(connection(&selection["connection"], &format!("{path}.connection"))?);
+    let egress = connection(&selection["connection"], &format!("{path}.connection"))?;
+    if matches!(network, Network::Etcd) && !matches!(egress, Egress::Direct) {
+        let detail = "connections to storage can't use a proxy; write Direct, or remove the entry";
+        return Err(FieldError::forbidden(format!("{path}.connection.proxyProtocol"), detail));
+    }
+
+    *entry = Some(egress);
     Ok(())
 }
 
@@ -199,6 +206,16 @@ mod tests {
             let found = read(&format!("{{name: cluster, connection: {connection}}}")).unwrap_err();
             assert!(found.contains(error), "{found}");
         }
+    }
+
+    #[test]
+    fn proxy_that_would_not_be_used_is_refused() {
+        let proxy = "connection: {proxyProtocol: GRPC, transport: {uds: {udsName: /a}}}";
+        assert!(read(&format!("{{name: etcd, {proxy}}}")).unwrap_err().contains("can't use a proxy"));
+        assert!(read("{name: etcd, connection: {proxyProtocol: Direct}}").is_ok());
+
+        let in_second_document = format!("]\n---\negressSelections: [{{name: cluster, {proxy}}}");
+        assert!(read(&in_second_document).unwrap_err().contains("a second document"));
     }
 
     #[test]

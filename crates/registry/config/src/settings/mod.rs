@@ -7,6 +7,7 @@ mod authorization;
 mod document;
 mod egress;
 mod membership;
+mod resource_names;
 mod serving;
 
 pub use audit::{
@@ -16,7 +17,7 @@ pub use authentication::{
     AuthenticationConfig, FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig,
 };
 pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
-pub use document::{ConfigurationKind, after_json_object, check_single_document, warn_ignored};
+pub use document::{ConfigurationKind, check_single_document};
 pub use egress::read_egress_selector;
 pub use membership::{EndpointReconciler, LeaseTimes, MembershipConfig};
 pub use pintle_schema::form::StoredAs;
@@ -24,6 +25,7 @@ pub use pintle_tls::NamedCertificate;
 pub use pintle_transport::{
     AllowedHost, Connecting, Connections, Egress, EgressSelector, KubeletClient, Network, TcpProxy,
 };
+pub use resource_names::{UnknownResource, check_resource_name};
 pub use serving::ServingConfig;
 
 use serde::{Deserialize, Serialize};

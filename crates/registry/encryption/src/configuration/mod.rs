@@ -12,7 +12,7 @@ use crate::keyring::{WILDCARD, all_of, parse};
 use crate::measure::sha256;
 use aws_lc_rs::digest::{SHA256, digest};
 use percent_encoding::percent_decode_str;
-use pintle_config::{ConfigurationKind, check_single_document};
+use pintle_config::{ConfigurationKind, UnknownResource, check_resource_name, check_single_document};
 use pintle_meta::field::aggregate;
 use pintle_meta::url::Url;
 use pintle_meta::{FieldError, GroupResource, Value, base64, time};
@@ -88,7 +88,7 @@ impl ConfigFile {
         if self.text.is_empty() {
             return Err("the file is empty".to_owned());
         }
-        check_single_document(&self.path, &self.text)?;
+        check_single_document(&self.text)?;
 
         let first = yaml::first_document(&self.text).map_err(|error| error.to_string())?;
         let kind = if first.parsed.value.text_at(&["kind"]) == LEGACY_KIND.kind { LEGACY_KIND } else { KIND };
@@ -339,7 +339,7 @@ fn read_resources(entry: &Value, path: &str, errors: &mut Vec<FieldError>) -> Ve
         errors.push(FieldError::invalid(path.as_str(), &entry["resources"], problem));
     }
     for (index, name) in names.into_iter().enumerate() {
-        if let Some(problem) = name_problem(name) {
+        if let Some(problem) = name_problem(name).map(str::to_owned).or_else(|| unknown_name(name)) {
             errors.push(FieldError::invalid(format!("{path}[{index}]"), &Value::from(name), problem));
         }
     }
@@ -400,6 +400,16 @@ fn name_problem(name: &str) -> Option<&'static str> {
         }
         _ => None,
     }
+}
+
+/// Why no resource can have this name. kube-apiserver accepts it, and stores in plain text what its author has meant.
+fn unknown_name(name: &str) -> Option<String> {
+    let GroupResource { group, resource } = parse(name);
+    let problem = match check_resource_name(&group, &resource).err()? {
+        UnknownResource::Misnamed(meant) => format!("matches no resource; write \"{meant}\""),
+        other => other.to_string(),
+    };
+    Some(format!("{problem}. Its stored objects are in plain text, so keep `identity` as the last provider"))
 }
 
 /// Fails for the first resource that an earlier wildcard covers.

@@ -91,6 +91,31 @@ fn invalid_resources_are_rejected() {
 }
 
 #[test]
+fn names_that_would_encrypt_nothing_are_rejected() {
+    for (list, part) in [
+        (
+            "secret",
+            "resources[0].resources[0]: Invalid value: \"secret\": matches no resource; write \"secrets\"",
+        ),
+        ("secrets, deployments", "write \"deployments.apps\""),
+        ("secrets.v1", "write \"secrets\""),
+        ("role.rbac.authorization.k8s.io", "write \"roles.rbac.authorization.k8s.io\""),
+        ("'*.app'", "names no API group"),
+        ("'secrets,configmaps'", "matches no resource"),
+    ] {
+        assert_rejected(&with_resources(&[list]), part);
+    }
+    assert_rejected(
+        &format!("{}\n---\n{}", with_resources(&["pods"]), with_resources(&["secrets"])),
+        "second document",
+    );
+
+    assert!(
+        rules(&with_resources(&["widgets.example.com, '*.example.org', podsecuritypolicies.policy"])).is_ok()
+    );
+}
+
+#[test]
 fn invalid_keys_are_rejected_without_their_secrets() {
     for (providers, part) in [
         ("", "at least one resources[0].providers is required"),

@@ -36,7 +36,7 @@ pub(super) use reinvocation::Reinvocation;
 pub use source::compile_errors;
 pub use webhook::WebhookState;
 
-use super::configuration_file::ConfigurationFile;
+use super::configuration_file::{ConfigurationFile, SettingsError};
 use super::{AdmissionConfigError, AdmissionRequest, Operation};
 use crate::metrics::{AdmissionDurations, AdmissionPhase};
 use configurations::Candidates;
@@ -133,8 +133,8 @@ impl DynamicAdmission {
             let Some(path) = manifests::configured_path(&configuration, gates)? else { return Ok(()) };
 
             if phase == AdmissionPhase::Admit && !gates.is_enabled(Gate::MutatingAdmissionPolicy) {
-                settings.warn("staticManifestsDir: the feature gate MutatingAdmissionPolicy is off");
-                return Ok(());
+                let gate = Gate::MutatingAdmissionPolicy;
+                return Err(SettingsError::NeedsGate { field: "staticManifestsDir", gate });
             }
 
             let directory =

@@ -44,7 +44,7 @@ struct TokenBucket {
 
 impl EventRateLimit {
     pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<EventRateLimit, SettingsError> {
-        let configuration = settings.decode_leniently(KIND, "EventRateLimitConfiguration")?;
+        let configuration = settings.decode_with_metadata(KIND, "EventRateLimitConfiguration")?;
         let configured = configuration.items_at(&["limits"]);
         if configured.is_empty() {
             return Err(SettingsError::NoEventLimits);

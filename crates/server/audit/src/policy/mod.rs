@@ -1,11 +1,12 @@
 //! Audit policy: which requests are audited, and how much of them is recorded.
 //!
 //! ```text
-//! read (YAML or JSON, by the types in schema) > validation > rules
+//! read (YAML or JSON, by the types in schema) > validation > rules > unmatched
 //! ```
 
 mod read;
 mod schema;
+mod unmatched;
 mod validation;
 
 pub use read::PolicyError;

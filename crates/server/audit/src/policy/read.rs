@@ -1,6 +1,6 @@
 //! Reads an audit policy file.
 
-use super::{AuditDetail, GroupResources, Level, Policy, Rule, Stage, Stages, schema, validation};
+use super::{AuditDetail, GroupResources, Level, Policy, Rule, Stage, Stages, schema, unmatched, validation};
 use pintle_config::check_single_document;
 use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, Str, Value};
@@ -25,7 +25,9 @@ enum Problem {
     #[error("failed to read file: {0}")]
     Unreadable(std::io::Error),
     #[error("{0}")]
-    TrailingSettings(String),
+    FurtherDocument(String),
+    #[error("{}; correct or remove each of these fields", aggregate(.0))]
+    Fields(Vec<String>),
     #[error("failed decoding: {0}")]
     Decode(String),
     #[error("{}", aggregate(.0))]
@@ -34,17 +36,9 @@ enum Problem {
     NoRules,
 }
 
-/// Valid policy.
-#[derive(Debug)]
-struct ParsedPolicy {
-    policy: Policy,
-    /// Errors about unknown and duplicate fields.
-    ignored: Vec<String>,
-}
-
 impl Policy {
-    /// Loads a policy file. Unknown and duplicate fields only cause a warning in the log, as in
-    /// kube-apiserver.
+    /// Loads a policy file. Unknown and duplicate fields are errors. kube-apiserver ignores them, so that a rule with
+    /// `user` in place of `users` matches everybody.
     ///
     /// Upstream: policy.LoadPolicyFromFile
     ///
@@ -54,33 +48,31 @@ impl Policy {
         let failed = |problem| PolicyError { path: path.to_owned(), problem };
 
         let text = std::fs::read(path).map_err(|error| failed(Problem::Unreadable(error)))?;
-        check_single_document(path, &text).map_err(|error| failed(Problem::TrailingSettings(error)))?;
-        let ParsedPolicy { policy, ignored } = Policy::parse(&text).map_err(failed)?;
-
-        if !ignored.is_empty() {
-            let fields = ignored.join(", ");
-            tracing::warn!(path = %path.display(), %fields, "audit policy has invalid fields; ignoring them");
-        }
-        Ok(policy)
+        Policy::parse(&text).map_err(failed)
     }
 
-    fn parse(text: &[u8]) -> Result<ParsedPolicy, Problem> {
+    fn parse(text: &[u8]) -> Result<Policy, Problem> {
+        check_single_document(text).map_err(Problem::FurtherDocument)?;
         let parsed = yaml::first_document(text).map_err(undecodable)?.parsed;
         check_type(&parsed.value)?;
         let decoded = decode::value(parsed.value, &schema::POLICY).map_err(undecodable)?;
 
+        let fields = [parsed.duplicates, decoded.strict].concat();
+        if !fields.is_empty() {
+            return Err(Problem::Fields(fields));
+        }
         let errors = validation::validate(&decoded.value);
         if !errors.is_empty() {
             return Err(Problem::Invalid(errors));
         }
 
-        let rules = decoded.value.items_at(&["rules"]);
+        let rules: Vec<Rule> =
+            decoded.value.items_at(&["rules"]).iter().map(|rule| read_rule(rule, &decoded.value)).collect();
         if rules.is_empty() {
             return Err(Problem::NoRules);
         }
-
-        let policy = Policy { rules: rules.iter().map(|rule| read_rule(rule, &decoded.value)).collect() };
-        Ok(ParsedPolicy { policy, ignored: [parsed.duplicates, decoded.strict].concat() })
+        let errors = unmatched::errors(&rules);
+        if errors.is_empty() { Ok(Policy { rules }) } else { Err(Problem::Invalid(errors)) }
     }
 }
 
@@ -152,16 +144,14 @@ mod tests {
     use pintle_context::{Query, RequestInfo};
     use pintle_identity::User;
 
-    fn parse(fields: &str) -> Result<ParsedPolicy, Problem> {
+    fn parse(fields: &str) -> Result<Policy, Problem> {
         Policy::parse(format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{fields}").as_bytes())
     }
 
     /// Whether a rule at level Metadata with these fields matches a GET of `url` by `user`, who is in the
     /// group `dev`.
     fn matches(fields: &str, user: Option<&str>, url: &str) -> bool {
-        let ParsedPolicy { policy, ignored } =
-            parse(&format!("rules: [{{level: Metadata, {fields}}}]")).unwrap();
-        assert_eq!(ignored, [""; 0]);
+        let policy = parse(&format!("rules: [{{level: Metadata, {fields}}}]")).unwrap();
 
         let (path, query) = url.split_once('?').unwrap_or((url, ""));
         let info = RequestInfo::of(&Method::GET, path, &Query::parse(query)).unwrap();
@@ -233,7 +223,7 @@ mod tests {
                     - {level: None, verbs: [watch]}\n\
                     - {level: Request, verbs: [get], omitStages: [Panic], omitManagedFields: false}\n\
                     - {level: RequestResponse}\n";
-        let policy = parse(text).unwrap().policy;
+        let policy = parse(text).unwrap();
         let detail =
             |verb: &str| policy.evaluate(None, &RequestInfo { verb: verb.into(), ..RequestInfo::default() });
 
@@ -305,13 +295,57 @@ mod tests {
     }
 
     #[test]
-    fn unknown_and_duplicate_fields_are_ignored() {
-        let ParsedPolicy { policy, ignored } =
-            parse("rules: [{level: Metadata, user: [bob], level: Metadata}]").unwrap();
+    fn words_that_would_have_no_effect_are_refused() {
+        for (fields, error) in [
+            ("user: [bob]", "unknown field \"rules[0].user\""),
+            ("Users: [bob]", "unknown field \"rules[0].Users\""),
+            ("level: None", "key \"level\" already set"),
+            ("resources: [{resource: [secrets]}]", "unknown field \"rules[0].resources[0].resource\""),
+            ("users: [a]}]\n---\nrules: [{level: None", "a second document begins in line 4"),
+            (
+                "resources: [{resources: [pods, secret]}]",
+                "rules[0].resources[0].resources[1]: Invalid value: \"secret\": matches no resource; write the resource \
+                 \"secrets\" of the group \"\"",
+            ),
+            ("resources: [{resources: [secrets, tokenreviews]}]", "of the group \"authentication.k8s.io\""),
+            ("resources: [{group: '*', resources: [Secrets]}]", "write the resource \"secrets\""),
+            ("resources: [{resources: [pod/exec]}]", "write the resource \"pods\""),
+            ("resources: [{resources: [serviceaccounts/tokens]}]", "matches no subresource"),
+            (
+                "resources: [{group: core}]",
+                "rules[0].resources[0].group: Invalid value: \"core\": names no API group",
+            ),
+            ("resources: [{resources: [secrets], resourceNames: ['db-*']}]", "resourceNames[0]"),
+            ("verbs: [get, read]", "rules[0].verbs[1]: Unsupported value: \"read\""),
+            ("verbs: [GET]", "Unsupported value: \"GET\""),
+            ("verbs: ['*']", "`*` is no wildcard here"),
+            ("verbs: [post], resources: [{resources: [secrets]}]", "Unsupported value: \"post\""),
+            ("users: ['system:node:*']", "rules[0].users[0]"),
+            ("userGroups: ['*']", "rules[0].userGroups[0]"),
+            ("namespaces: ['kube-*']", "`*` is no wildcard here"),
+            ("namespaces: ['a, b']", "rules[0].namespaces[0]"),
+        ] {
+            let found = parse(&format!("rules: [{{level: Metadata, {fields}}}]")).unwrap_err().to_string();
+            assert!(found.contains(error), "{fields}: {found}");
+        }
+    }
 
-        assert_eq!(policy.rules.len(), 1);
-        assert_eq!(ignored.len(), 2, "{ignored:?}");
-        assert!(ignored.iter().any(|text| text == "unknown field \"rules[0].user\""), "{ignored:?}");
+    /// The policies of clouds and distributions have such rules.
+    #[test]
+    fn names_of_removed_and_foreign_resources_are_accepted() {
+        for fields in [
+            "resources: [{group: extensions}, {group: settings.k8s.io}, {group: metrics.k8s.io}]",
+            "resources: [{group: policy, resources: [podsecuritypolicies]}]",
+            "resources: [{group: apps, resources: [deployments/rollback, '*/scale']}]",
+            "resources: [{group: authentication.k8s.io, resources: [tokenreviews, tokenrequests]}]",
+            "resources: [{group: subresources.kubevirt.io, resources: [virtualmachineinstances/console]}]",
+            "resources: [{resources: [namespaces/finalize, services/status, serviceaccounts/token]}]",
+            "resources: [{resources: [pods, deployments]}, {group: apps, resources: [deployments]}]",
+            "verbs: [post, head], nonResourceURLs: ['/swagger*']",
+        ] {
+            let parsed = parse(&format!("rules: [{{level: Metadata, {fields}}}]"));
+            assert!(parsed.is_ok(), "{fields}: {parsed:?}");
+        }
     }
 
     #[test]

@@ -1,19 +1,24 @@
 //! Static token file (`--token-auth-file`): CSV records of `token,user,uid,"group1,group2"`.
 //!
 //! The CSV reader behaves like Go's `encoding/csv` with `FieldsPerRecord = -1`: white space is part of a field, empty
-//! lines are skipped, a misplaced quote is an error, and records may differ in length.
+//! lines are skipped, a misplaced quote is an error, and records may differ in length. A record that kube-apiserver
+//! reads differently than its author, such as a header or a comment, is an error.
 //!
 //! Upstream: tokenfile.NewCSV
 
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::BoxFuture;
-use pintle_config::warn_ignored;
 use pintle_identity::User;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 /// Maximum number of tokens in a file.
 const TOKENS_MAX: usize = 100_000;
+
+/// Titles of the first two columns of a header, in lower case and without separators.
+const TOKEN_TITLES: [&str; 7] =
+    ["token", "tokens", "bearertoken", "authtoken", "accesstoken", "password", "secret"];
+const USER_TITLES: [&str; 5] = ["user", "users", "username", "name", "login"];
 
 /// Users by token.
 #[derive(Default)]
@@ -37,6 +42,31 @@ enum Problem {
     Columns { columns: usize, record: usize },
     #[error("has more than {TOKENS_MAX} tokens")]
     TooMany,
+    #[error("is invalid in line {line}: {mistake}")]
+    Record { line: usize, mistake: Mistake },
+}
+
+/// Why a record would not have the effect that its author expects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum Mistake {
+    #[error(
+        "`#` begins no comment, and would be a part of a valid token; delete the line, or put the token in quotes"
+    )]
+    Comment,
+    #[error("a header would be a user with a valid token; delete the line")]
+    Header,
+    #[error("a carriage return does not end a record; use LF or CRLF line ends")]
+    CarriageReturn,
+    #[error("the record continues on further lines; check its quotes")]
+    SeveralLines,
+    #[error("the record has more than 4 columns; put its groups in quotes")]
+    FurtherColumns,
+    #[error("spaces around a value would be a part of it; write token,user,uid,\"group1,group2\"")]
+    Spaces,
+    #[error("the token is empty; set it, or delete the line")]
+    NoToken,
+    #[error("an earlier line has the same token with another user or other groups; delete one of the lines")]
+    Duplicate,
 }
 
 impl TokenFile {
@@ -49,7 +79,7 @@ impl TokenFile {
 
         let bytes = pintle_input::file::read_text_or_bytes(path)
             .map_err(|error| failed(Problem::Unreadable(error)))?;
-        let tokens = read(&bytes, path).map_err(failed)?;
+        let tokens = read(&bytes).map_err(failed)?;
         Ok(TokenFile(tokens))
     }
 
@@ -79,33 +109,32 @@ impl TokenAuthenticator for TokenFile {
     }
 }
 
-fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
+fn read(bytes: &[u8]) -> Result<HashMap<Vec<u8>, User>, Problem> {
     let mut tokens = HashMap::new();
-    for (record, columns) in (1..).zip(Records::of(bytes)) {
+    let mut records = Records::of(bytes);
+    for record in 1.. {
+        let start = records.skip_empty_lines();
+        let is_comment = records.text[start..].iter().find(|byte| !b" \t".contains(byte)) == Some(&b'#');
+        let Some(columns) = records.next() else { break };
+        let refused = |mistake| Problem::Record { line: records.line_at(start), mistake };
+        if is_comment {
+            return Err(refused(Mistake::Comment));
+        }
+
         let columns = columns?;
-        let [token, name, uid, ..] = &columns[..] else {
+        let [token, name, uid, further @ ..] = &columns[..] else {
             return Err(Problem::Columns { columns: columns.len(), record });
         };
-
-        if let Some(mistake) = likely_mistake(&columns) {
-            warn_ignored(path, &format!("record {record} {mistake}"));
-        }
-        if token.is_empty() {
-            tracing::warn!(
-                file = %path.display(), record,
-                "token file record has an empty token; ignoring the record"
-            );
+        // Spreadsheets write an empty row as commas.
+        if columns.iter().all(Vec::is_empty) {
             continue;
         }
 
-        let groups = columns.get(3).map(|column| groups(column)).unwrap_or_default();
+        let groups = further.first().map(|column| groups(column)).unwrap_or_default();
         let user = User { name: text(name), uid: text(uid), groups, extra: Vec::new(), impersonator: None };
-        let replaced = tokens.insert(token.clone(), user);
-        if replaced.is_some() {
-            tracing::warn!(
-                file = %path.display(), record,
-                "token file has a duplicate token; using the last record"
-            );
+        check_columns(&columns).and_then(|()| check_values(token, &user)).map_err(refused)?;
+        if *tokens.entry(token.clone()).or_insert_with(|| user.clone()) != user {
+            return Err(refused(Mistake::Duplicate));
         }
 
         if tokens.len() > TOKENS_MAX {
@@ -115,8 +144,7 @@ fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
     Ok(tokens)
 }
 
-/// As in kube-apiserver, white space is part of a group name, and an empty column is one group with the name
-/// "".
+/// As in kube-apiserver, an empty column is one group with the name "".
 fn groups(column: &[u8]) -> Vec<String> {
     text(column).split(',').map(str::to_owned).collect()
 }
@@ -125,24 +153,38 @@ fn text(column: &[u8]) -> String {
     String::from_utf8_lossy(column).into_owned()
 }
 
-/// Why a record, which is read as kube-apiserver reads it, does not have the effect that its author expects.
-fn likely_mistake(columns: &[Vec<u8>]) -> Option<&'static str> {
+/// Checks that a record has not swallowed other records or groups.
+fn check_columns(columns: &[Vec<u8>]) -> Result<(), Mistake> {
     if columns.iter().any(|column| column.contains(&b'\r')) {
-        return Some("contains a carriage return, which does not end a record; use LF or CRLF line ends");
+        return Err(Mistake::CarriageReturn);
     }
     if columns.iter().any(|column| column.contains(&b'\n')) {
-        return Some("continues on further lines, which are no records; check its quotes");
+        return Err(Mistake::SeveralLines);
     }
-    if columns.len() > 4 {
-        return Some("has more than 4 columns; put its groups in quotes");
+    if columns.iter().skip(4).any(|column| !column.is_empty()) {
+        return Err(Mistake::FurtherColumns);
     }
-    let mut values = columns.iter().flat_map(|column| column.split(|byte| *byte == b','));
-    if values.any(|value| value.trim_ascii() != value) {
-        return Some(
-            "has spaces around a value, which become a part of it; write it as token,user,uid,\"group1,group2\"",
-        );
+    Ok(())
+}
+
+fn check_values(token: &[u8], user: &User) -> Result<(), Mistake> {
+    let token = text(token);
+    let is_title = |value: &str, titles: &[&str]| {
+        let letters = value.to_ascii_lowercase().replace([' ', '_', '-', '<', '>'], "");
+        titles.contains(&letters.as_str())
+    };
+
+    if token.is_empty() {
+        return Err(Mistake::NoToken);
     }
-    None
+    if is_title(&token, &TOKEN_TITLES) && is_title(&user.name, &USER_TITLES) {
+        return Err(Mistake::Header);
+    }
+    // No right depends on the UID.
+    if [&token, &user.name].into_iter().chain(&user.groups).any(|value| value.trim() != value) {
+        return Err(Mistake::Spaces);
+    }
+    Ok(())
 }
 
 /// Prints the number of tokens, not the tokens.
@@ -190,6 +232,18 @@ impl Records {
 
     fn peek(&self) -> Option<u8> {
         self.text.get(self.position).copied()
+    }
+
+    /// Returns the position of the next record, or the end of the text.
+    fn skip_empty_lines(&mut self) -> usize {
+        while self.peek() == Some(b'\n') {
+            self.position += 1;
+        }
+        self.position.min(self.text.len())
+    }
+
+    fn line_at(&self, position: usize) -> usize {
+        self.text[..position].iter().filter(|byte| **byte == b'\n').count() + 1
     }
 
     fn read_record(&mut self) -> Result<Vec<Vec<u8>>, ParseError> {
@@ -250,9 +304,8 @@ impl Records {
     fn error(&self, position: usize, problem: &'static str) -> ParseError {
         let before = &self.text[..position];
         let line_start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
 
-        ParseError { line, column: position - line_start + 1, problem }
+        ParseError { line: self.line_at(position), column: position - line_start + 1, problem }
     }
 }
 
@@ -260,10 +313,7 @@ impl Iterator for Records {
     type Item = Result<Vec<Vec<u8>>, ParseError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        while self.peek() == Some(b'\n') {
-            self.position += 1;
-        }
-        if self.position >= self.text.len() {
+        if self.skip_empty_lines() == self.text.len() {
             return None;
         }
 
@@ -280,18 +330,19 @@ mod tests {
     use super::*;
 
     fn file(text: &str) -> Result<TokenFile, String> {
-        read(text.as_bytes(), Path::new("tokens.csv")).map(TokenFile).map_err(|problem| problem.to_string())
+        read(text.as_bytes()).map(TokenFile).map_err(|problem| problem.to_string())
     }
 
     #[test]
     fn records_have_user_and_groups() {
-        let text =
-            "\nt1,bob,u1,\"dev,ops\"\nt2,eve,u2\nt3,joe,u3,dev,more\n,no,token\nt4,ann,u4,\nt2,last,u5\n";
+        let text = "\nt1,bob,u1,\"dev,ops\"\nt2,eve,u2 \nt3,joe,u3,dev,\n,,,\nt4,ann,u4,\nt2,eve,u2 \n\"#t6\",\"Doe, J.\",u6\ntoken,tim,u7";
         let file = file(text).unwrap();
 
         for (token, name, groups) in [
             ("t1", "bob", &["dev", "ops"][..]),
-            ("t2", "last", &[]),
+            ("t2", "eve", &[]),
+            ("#t6", "Doe, J.", &[]),
+            ("token", "tim", &[]),
             ("t3", "joe", &["dev"]),
             ("t4", "ann", &[""]),
         ] {
@@ -304,26 +355,25 @@ mod tests {
     }
 
     #[test]
-    fn records_that_are_partly_without_effect_are_recognized() {
-        let mistake = |text: &str| likely_mistake(&Records::of(text.as_bytes()).next().unwrap().unwrap());
-
-        assert_eq!(mistake("t1,bob,u1,\"dev,ops\"\r\n"), None);
-        assert!(mistake("t1,bob,u1\rt2,eve,u2\r").unwrap().contains("carriage return"));
-        assert!(mistake("t1,bob,u1,\"dev\nt2,eve,u2,ops\"\n").unwrap().contains("further lines"));
-        assert!(mistake("t1,bob,u1,dev,ops\n").unwrap().contains("more than 4 columns"));
-        assert!(mistake("t1, bob,u1\n").unwrap().contains("spaces around a value"));
-        assert!(mistake("t1,bob,u1,\"dev, ops\"\n").unwrap().contains("spaces around a value"));
-    }
-
-    #[test]
-    fn white_space_is_part_of_token_user_and_group() {
-        let file = file(" t1, bob,u1 ,\"dev, system:masters\"\n").unwrap();
-
-        let user = file.user(b" t1").unwrap();
-        assert_eq!(user.name.as_str(), " bob");
-        assert_eq!(user.uid.as_str(), "u1 ");
-        assert_eq!(user.groups, ["dev", " system:masters"]);
-        assert_eq!(file.user(b"t1"), None);
+    fn record_that_would_be_misread_rejects_the_file() {
+        for (record, expected) in [
+            ("#t1,bob,u1", Mistake::Comment),
+            ("  # The \"dev\" team", Mistake::Comment),
+            ("token,user,uid,groups", Mistake::Header),
+            ("Bearer Token, User_Name, UID", Mistake::Header),
+            ("t1,bob,u1\rt2,eve,u2\r", Mistake::CarriageReturn),
+            ("t1,bob,u1,\"dev\nt2,eve,u2,ops\"", Mistake::SeveralLines),
+            ("t1,bob,u1,dev,ops", Mistake::FurtherColumns),
+            ("t1 ,bob,u1", Mistake::Spaces),
+            ("t1, bob,u1", Mistake::Spaces),
+            ("t1,bob,u1,\"dev, system:masters\"", Mistake::Spaces),
+            (",bob,u1", Mistake::NoToken),
+            ("t0,bob,u1", Mistake::Duplicate),
+            ("t0,ann,u0,system:masters", Mistake::Duplicate),
+        ] {
+            let found = file(&format!("t0,ann,u0\r\n\n{record}\n")).unwrap_err();
+            assert_eq!(found, format!("is invalid in line 3: {expected}"), "{record:?}");
+        }
     }
 
     #[test]

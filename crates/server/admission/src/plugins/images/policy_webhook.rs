@@ -81,13 +81,12 @@ fn image_policy(settings: &PluginSettings<'_>) -> Result<Value, SettingsError> {
     let mut policy = Map::new();
     for (name, value) in settings.unversioned("imagePolicy")?.iter() {
         let Some(field) = FIELDS.into_iter().find(|field| field.eq_ignore_ascii_case(name)) else {
-            settings.warn(&format!("unknown field \"imagePolicy.{name}\""));
-            continue;
+            return Err(SettingsError::no_effect(format!("unknown field \"imagePolicy.{name}\"")));
         };
 
         let previous = policy.insert(field, value.clone());
         if previous.is_some() {
-            settings.warn(&format!("imagePolicy.{field} is set in two spellings; {name} counts"));
+            return Err(SettingsError::no_effect(format!("imagePolicy.{field} is set in two spellings")));
         }
     }
     Ok(Value::Map(policy))

@@ -38,9 +38,9 @@ impl PodNodeSelector {
         let mut configured = HashMap::new();
         for (key, selector) in settings.unversioned_of_all_documents(SETTINGS)?.iter() {
             if key != CLUSTER_DEFAULT && !names::name_is_dns_label(key, false).is_empty() {
-                settings.warn(&format!(
+                return Err(SettingsError::no_effect(format!(
                     "{SETTINGS}.{key} is neither {CLUSTER_DEFAULT} nor the name of a namespace"
-                ));
+                )));
             }
 
             let parsed = match selector {
@@ -155,11 +155,14 @@ mod tests {
 
     #[test]
     fn all_documents_are_read_whatever_the_case_of_their_key() {
-        let text = "---\n# licence\n---\npodNodeSelectorPluginConfig: {a: zone=a, b: zone=old}\n\
+        let text = "---\n# licence\n---\npodNodeSelectorPluginConfig: {a: zone=a}\n\
                     ---\nPodNodeSelectorPluginConfig: {b: zone=b, c: null}\n";
         let configured = started(text, PodNodeSelector::new).unwrap().configured;
         for (namespace, selector) in [("a", "zone=a"), ("b", "zone=b"), ("c", "")] {
             assert_eq!(configured[namespace], labels(selector).unwrap());
         }
+
+        let again = format!("{text}---\npodNodeSelectorPluginConfig: {{a: zone=c}}");
+        assert!(started(&again, PodNodeSelector::new).unwrap_err().to_string().contains("a is set twice"));
     }
 }

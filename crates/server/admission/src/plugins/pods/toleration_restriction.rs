@@ -41,12 +41,16 @@ pub(crate) enum TolerationsError {
 
 impl PodTolerationRestriction {
     pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodTolerationRestriction, SettingsError> {
-        let configuration = settings.decode_leniently(KIND, "PodTolerationRestrictionConfiguration")?;
+        let configuration = settings.decode_with_metadata(KIND, "PodTolerationRestrictionConfiguration")?;
 
         let read = |field: &'static str| {
-            let ignore = |error: &str| settings.warn(&format!("toleration in {field}: {error}"));
-            decoded(&configuration[field], ignore)
-                .map_err(|error| SettingsError::Tolerations { field, error })
+            let mut unknown = Vec::new();
+            let tolerations = decoded(&configuration[field], &mut unknown)
+                .map_err(|error| SettingsError::Tolerations { field, error })?;
+            match unknown.first() {
+                Some(error) => Err(SettingsError::no_effect(format!("toleration in {field}: {error}"))),
+                None => Ok(tolerations),
+            }
         };
         Ok(PodTolerationRestriction { defaults: read("default")?, allowed: read("whitelist")? })
     }
@@ -137,11 +141,11 @@ fn of_annotation(text: &str) -> Result<Vec<Value>, TolerationsError> {
     if let Value::List(items) = &mut list {
         list = items.take().map(|item| canonical_names(item, definition(TOLERATION))).collect();
     }
-    decoded(&list, |_| {})
+    decoded(&list, &mut Vec::new())
 }
 
-/// Decodes a list of tolerations, and passes the errors about unknown fields to `ignore`.
-fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, TolerationsError> {
+/// Decodes a list of tolerations, and adds the errors about unknown fields to `unknown`.
+fn decoded(list: &Value, unknown: &mut Vec<String>) -> Result<Vec<Value>, TolerationsError> {
     if !matches!(list, Value::List(_) | Value::Null) {
         return Err(TolerationsError::NoList);
     }
@@ -150,9 +154,7 @@ fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, Toleration
     let mut tolerations = Vec::new();
     for item in list.items_at(&[]) {
         let decoded = decode::value(item.clone(), schema)?;
-        for error in &decoded.strict {
-            ignore(error);
-        }
+        unknown.extend(decoded.strict);
         tolerations.push(decoded.value);
     }
     Ok(tolerations)

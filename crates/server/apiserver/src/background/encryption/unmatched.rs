@@ -1,5 +1,5 @@
-//! Warns of names in the encryption configuration that match no resource, such as `secret`. They are no error,
-//! because a CRD may come later.
+//! Warns of names in the encryption configuration that match no resource yet. They are no error, because a CRD may come
+//! later. A name that no CRD can have makes the file invalid.
 
 use metrics::{Key, Label, gauge};
 use pintle_handlers::Server;
@@ -41,8 +41,8 @@ fn report(server: &Server, unmatched: &[GroupResource]) {
 
         tracing::warn!(
             %resource,
-            "name in --encryption-provider-config matches no resource, and encrypts nothing; use the plural and \
-             the group, as in `secrets` or `deployments.apps`"
+            "name in --encryption-provider-config matches no resource, and encrypts nothing; use the name of a \
+             CRD, as in `widgets.example.com`"
         );
     }
 

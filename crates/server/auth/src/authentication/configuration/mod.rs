@@ -100,6 +100,7 @@ impl AuthenticationConfiguration {
             return Err(AuthenticationConfigError::Empty);
         }
 
+        check_single_document(text).map_err(AuthenticationConfigError::Decode)?;
         let document = KIND.decode(text).map_err(AuthenticationConfigError::Decode)?;
         let expressions = validation::validate(&document, disallowed_issuers)?;
 
@@ -271,7 +272,7 @@ impl AuthenticationFile {
         disallowed_issuers: &[String],
     ) -> Result<AuthenticationFile, AuthenticationFileError> {
         let text = std::fs::read(path).map_err(|error| AuthenticationFileError::new(path, error))?;
-        let configuration = read(path, &text, disallowed_issuers)
+        let configuration = AuthenticationConfiguration::read(&text, disallowed_issuers)
             .map_err(|error| AuthenticationFileError::new(path, error))?;
 
         let disallowed_issuers = disallowed_issuers.to_vec();
@@ -318,7 +319,7 @@ impl AuthenticationFile {
     }
 
     fn read_changed(&self, text: &[u8]) -> Result<AuthenticationConfiguration, AuthenticationConfigError> {
-        let configuration = read(&self.path, text, &self.disallowed_issuers)?;
+        let configuration = AuthenticationConfiguration::read(text, &self.disallowed_issuers)?;
         if configuration.anonymous != self.configuration.anonymous {
             return Err(AuthenticationConfigError::AnonymousChanged);
         }
@@ -329,13 +330,4 @@ impl AuthenticationFile {
     fn error(&self, reason: impl Display) -> AuthenticationFileError {
         AuthenticationFileError::new(&self.path, reason)
     }
-}
-
-fn read(
-    path: &Path,
-    text: &[u8],
-    disallowed_issuers: &[String],
-) -> Result<AuthenticationConfiguration, AuthenticationConfigError> {
-    check_single_document(path, text).map_err(AuthenticationConfigError::Decode)?;
-    AuthenticationConfiguration::read(text, disallowed_issuers)
 }

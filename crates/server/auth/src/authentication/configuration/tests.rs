@@ -52,6 +52,15 @@ fn anonymous_requests_can_have_conditions() {
 
     assert_eq!(anonymous("{enabled: true}"), Ok(Anonymous::Enabled));
     assert_eq!(anonymous("{enabled: false}"), Ok(Anonymous::Disabled));
+    for path in ["livez", "/livez/*"] {
+        let error = anonymous(&format!("{{enabled: true, conditions: [{{path: {path}}}]}}")).unwrap_err();
+        assert!(error.contains("anonymous.conditions[0].path"), "{error}");
+    }
+    assert!(
+        anonymous("{enabled: true}\n---\nanonymous: {enabled: false}")
+            .unwrap_err()
+            .contains("second document")
+    );
     assert_eq!(
         anonymous("{enabled: true, conditions: [{path: /livez}]}"),
         Ok(Anonymous::Paths(["/livez".to_owned()].into()))

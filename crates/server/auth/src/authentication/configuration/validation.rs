@@ -72,6 +72,18 @@ fn validate_unique_urls(jwt: &Value, earlier: &[Value], path: &str, errors: &mut
 
 fn validate_anonymous(anonymous: &Value, errors: &mut Vec<FieldError>) {
     let conditions = anonymous.items_at(&["conditions"]);
+    for (index, condition) in conditions.iter().enumerate() {
+        let path = condition.text_at(&["path"]);
+        if !path.starts_with('/') || path.contains('*') {
+            let detail = "matches no request; write a whole path such as /livez, without wildcards";
+            errors.push(FieldError::invalid(
+                format!("anonymous.conditions[{index}].path"),
+                &path.into(),
+                detail,
+            ));
+        }
+    }
+
     if conditions.is_empty() || anonymous["enabled"].as_bool() == Some(true) {
         return;
     }

@@ -1,5 +1,6 @@
 //! `--authorization-mode=ABAC`: attribute-based access control with the policies of a file. The file is read once, at
-//! start. It has one JSON object per line. Empty lines and lines that begin with `#` are ignored.
+//! start. It has one JSON object per line. Empty lines and lines that begin with `#` are ignored. kube-apiserver
+//! also ignores unknown fields, so that `readOnly` allows writes. Here, any part without an effect is an error.
 //!
 //! Upstream: abac.PolicyList
 
@@ -7,12 +8,13 @@ mod policy;
 
 use super::{Attributes, Authorizer, Evaluation, UserRules};
 use futures_util::future::BoxFuture;
-use pintle_config::{after_json_object, warn_ignored};
+use pintle_config::check_single_document;
 use pintle_identity::User;
 use pintle_meta::Value;
+use pintle_meta::field::aggregate;
 use pintle_schema::unknown_fields;
 use pintle_schema::{decode, yaml};
-use policy::{FieldTypeError, Policy};
+use policy::{InvalidPolicy, Policy};
 use std::path::{Path, PathBuf};
 
 /// Authorizer with the policies of a file.
@@ -93,12 +95,18 @@ enum Problem {
     Syntax(String),
     #[error("a policy must be a JSON object")]
     NotObject,
-    #[error("more fields follow the end of the JSON object")]
-    TrailingFields,
+    #[error("text follows the end of the JSON object; write one policy on each line")]
+    TrailingText,
+    #[error("a carriage return does not end a comment; use LF or CRLF line ends")]
+    TextInComment,
+    #[error("{}; remove all but one", aggregate(.0))]
+    Duplicates(Vec<String>),
+    #[error("{}; the fields are {}", aggregate(.unknown), .known.join(", "))]
+    UnknownFields { unknown: Vec<String>, known: &'static [&'static str] },
     #[error("no kind \"{kind}\" is registered for version \"{version}\"")]
     UnknownKind { kind: String, version: String },
     #[error(transparent)]
-    Field(#[from] FieldTypeError),
+    Policy(#[from] InvalidPolicy),
 }
 
 /// Upstream: abac.NewFromFile
@@ -106,33 +114,17 @@ fn load_policies(path: &Path) -> Result<Vec<Policy>, PolicyFileError> {
     let read = pintle_input::file::read_text_or_bytes(path);
     let text = read.map_err(|error| PolicyFileError::Unreadable { path: path.to_owned(), error })?;
 
-    let mut warnings = Vec::new();
-    let policies = read_lines(&text, &mut warnings).map_err(|invalid| PolicyFileError::Line {
+    read_lines(&text).map_err(|invalid| PolicyFileError::Line {
         path: path.to_owned(),
         line: invalid.number,
         problem: invalid.problem.to_string(),
-    })?;
-
-    for warning in warnings {
-        warn_ignored(path, &warning);
-    }
-    Ok(policies)
+    })
 }
 
-fn read_lines(text: &[u8], warnings: &mut Vec<String>) -> Result<Vec<Policy>, InvalidLine> {
+fn read_lines(text: &[u8]) -> Result<Vec<Policy>, InvalidLine> {
     let mut policies = Vec::new();
     for (number, line) in (1..).zip(lines(text)) {
-        if line.is_empty() || line.starts_with(b"#") {
-            if line.contains(&b'\r') {
-                warnings.push(format!("line {number}: text after CR is part of the comment"));
-            }
-            continue;
-        }
-
-        let mut ignored = Vec::new();
-        let policy = read_line(line, &mut ignored).map_err(|problem| InvalidLine { number, problem })?;
-        policies.push(policy);
-        warnings.extend(ignored.iter().map(|what| format!("line {number}: {what}")));
+        policies.extend(read_line(line).map_err(|problem| InvalidLine { number, problem })?);
     }
     Ok(policies)
 }
@@ -167,52 +159,49 @@ fn is_one_line(text: &[u8], file_has_only_cr: bool) -> bool {
     yaml::first_document(text).is_ok_and(|first| first.warning.is_none())
 }
 
-/// Reads the policy of a line. Adds the parts that have no effect to `ignored`.
-fn read_line(line: &[u8], ignored: &mut Vec<String>) -> Result<Policy, Problem> {
+/// Reads the policy of a line; `None` for an empty line or a comment.
+fn read_line(line: &[u8]) -> Result<Option<Policy>, Problem> {
+    if line.is_empty() || line.starts_with(b"#") {
+        return if line.contains(&b'\r') { Err(Problem::TextInComment) } else { Ok(None) };
+    }
     if line.len() > LINE_MAX {
         return Err(Problem::TooLong);
     }
 
-    let first = yaml::first_document(line).map_err(|error| Problem::Syntax(error.to_string()))?;
-    let document = first.parsed.value;
-    if document.as_map().is_none() {
+    let parsed = yaml::first_document(line).map_err(|error| Problem::Syntax(error.to_string()))?.parsed;
+    if parsed.value.as_map().is_none() {
         return Err(Problem::NotObject);
     }
-
-    ignored.extend(first.parsed.duplicates);
-    if first.warning.is_some() {
-        // Without a further policy, less is allowed. Without further fields, such as `readonly`, more.
-        let mut before_next_policy = after_json_object(line).iter().take_while(|byte| **byte != b'{');
-        if before_next_policy.any(|byte| *byte == b':') {
-            return Err(Problem::TrailingFields);
-        }
-        ignored.push("text after the first policy of the line".to_owned());
+    if check_single_document(line).is_err() {
+        return Err(Problem::TrailingText);
+    }
+    if !parsed.duplicates.is_empty() {
+        return Err(Problem::Duplicates(parsed.duplicates));
     }
 
-    read_policy(&document, ignored)
+    read_policy(&parsed.value).map(Some)
 }
 
-fn read_policy(document: &Value, ignored: &mut Vec<String>) -> Result<Policy, Problem> {
+fn read_policy(document: &Value) -> Result<Policy, Problem> {
     let types = decode::type_meta_of(document).map_err(|error| Problem::Syntax(error.to_string()))?;
 
     match (types.api_version.as_str(), types.kind.as_str()) {
         (V1BETA1, "Policy") => {
-            let spec = &document["spec"];
-            if spec.as_map().is_none() {
-                ignored.push("a policy without an object in spec".to_owned());
-            }
-            ignored.extend(unknown_fields(document, "", &V1BETA1_FIELDS));
-            ignored.extend(unknown_fields(spec, "spec.", &SPEC_FIELDS));
-            Ok(Policy::v1beta1(spec)?)
+            check_fields(document, "", &V1BETA1_FIELDS)?;
+            check_fields(&document["spec"], "spec.", &SPEC_FIELDS)?;
+            Ok(Policy::v1beta1(&document["spec"])?)
         }
         (V0, "Policy") | ("", "" | "Policy") => {
-            for field in unknown_fields(document, "", &V0_FIELDS) {
-                ignored.push(format!("{field} of version v0, where a missing field matches everything"));
-            }
+            check_fields(document, "", &V0_FIELDS)?;
             Ok(Policy::v0(document)?)
         }
         (version, kind) => Err(Problem::UnknownKind { kind: kind.to_owned(), version: version.to_owned() }),
     }
+}
+
+fn check_fields(object: &Value, prefix: &str, known: &'static [&'static str]) -> Result<(), Problem> {
+    let unknown = unknown_fields(object, prefix, known);
+    if unknown.is_empty() { Ok(()) } else { Err(Problem::UnknownFields { unknown, known }) }
 }
 
 #[cfg(test)]
@@ -226,7 +215,7 @@ mod tests {
         let unversioned = json!({"user": "b"});
         let v0 = json!({"apiVersion": V0, "kind": "Policy", "user": "c"});
         let text = format!("# comment\n\n{v1beta1}\r\n  {unversioned}\n{v0}");
-        let policies = read_lines(text.as_bytes(), &mut Vec::new()).unwrap();
+        let policies = read_lines(text.as_bytes()).unwrap();
 
         let users: Vec<&str> = policies.iter().map(|policy| policy.user.as_str()).collect();
         assert_eq!(users, ["a", "b", "c"]);
@@ -241,41 +230,44 @@ mod tests {
             "# comment\r{\"user\":\"a\"}\r\r{\"user\":\"b\"}",
             "# comment\r\n{\"user\":\"a\"}\r\n{\"user\":\r\"b\"}\n",
         ] {
-            let mut warnings = Vec::new();
-            let policies = read_lines(text.as_bytes(), &mut warnings).unwrap();
+            let policies = read_lines(text.as_bytes()).unwrap();
 
             let users: Vec<&str> = policies.iter().map(|policy| policy.user.as_str()).collect();
             assert_eq!(users, ["a", "b"], "{text:?}");
-            assert_eq!(warnings, [""; 0], "{text:?}");
         }
     }
 
     #[test]
-    fn ignored_parts_of_a_line_are_named() {
+    fn line_with_a_part_that_would_have_no_effect_is_refused() {
         let v1beta1 = |spec: serde_json::Value| {
             json!({"apiVersion": V1BETA1, "kind": "Policy", "spec": spec}).to_string()
         };
 
-        for (line, warning) in [
-            (v1beta1(json!({"user": "a", "readOnly": true})), r#"unknown field "spec.readOnly""#),
-            (v1beta1(json!("a")), "a policy without an object in spec"),
-            (r#"{"spec":{"user":"a"}}"#.to_owned(), r#"unknown field "spec" of version v0"#),
+        for (line, problem) in [
+            (
+                v1beta1(json!({"user": "a", "readOnly": true})),
+                r#"unknown field "spec.readOnly"; the fields are"#,
+            ),
+            (v1beta1(json!("a")), "is for nobody"),
+            (v1beta1(json!({"resource": "pods"})), "is for nobody"),
+            (v1beta1(json!({"user": "*", "group": "dev"})), "is for all authenticated users"),
+            (v1beta1(json!({"user": "a", "resource": "secret"})), r#"write the resource "secrets""#),
+            (r#"{"user":"a","group":"*"}"#.to_owned(), "is for all authenticated users"),
+            // As version v0, these two would allow everything to everybody.
+            (r#"{"spec":{"user":"a"}}"#.to_owned(), r#"unknown field "spec""#),
+            (r#"{"User":"a"}"#.to_owned(), r#"unknown field "User""#),
             (r#"{"user":"a","user":"b"}"#.to_owned(), r#"key "user" already set"#),
-            (r#"{"user":"a"},{"user":"b"}"#.to_owned(), "text after the first policy"),
-            ("# old:\r{}\n{\"user\":\"a\"}".to_owned(), "text after CR is part of the comment"),
+            (r#"{"user":"a"},{"user":"b"}"#.to_owned(), "one policy on each line"),
+            ("# old:\r{}\n{\"user\":\"a\"}".to_owned(), "does not end a comment"),
         ] {
-            let mut warnings = Vec::new();
-            assert_eq!(read_lines(line.as_bytes(), &mut warnings).unwrap().len(), 1);
-            assert!(warnings.len() == 1 && warnings[0].contains(warning), "{line}: {warnings:?}");
+            let found = read_lines(line.as_bytes()).unwrap_err().problem.to_string();
+            assert!(found.contains(problem), "{line}: {found}");
         }
-    }
 
-    /// As version v0, the line would allow everything to everybody.
-    #[test]
-    fn version_and_kind_are_found_in_any_case() {
-        let line = json!({"APIVersion": V1BETA1, "Kind": "Policy", "spec": {"user": "a"}}).to_string();
-        let policy = read_line(line.as_bytes(), &mut Vec::new()).unwrap();
-        assert_eq!(policy, Policy { user: "a".into(), ..Policy::default() });
+        // Authorizers are also asked about resources that no URL has.
+        for line in [r#"{"user":"a"},"#, r#"{"user":"a"} # Alice"#, r#"{"user":"a","resource":"users"}"#] {
+            assert_eq!(read_lines(line.as_bytes()).unwrap().len(), 1, "{line}");
+        }
     }
 
     #[test]
@@ -283,7 +275,10 @@ mod tests {
         for (line, problem) in [
             ("{\"user\":1}".to_owned(), "user must be a string"),
             ("{\"readonly\":\"true\"}".to_owned(), "readonly must be true or false"),
-            (r#"{"user":"a"},"readonly":true}"#.to_owned(), "more fields follow the end of the JSON object"),
+            (
+                r#"{"user":"a"},"readonly":true}"#.to_owned(),
+                "text follows the end of the JSON object; write one policy on each line",
+            ),
             ("[]".to_owned(), "a policy must be a JSON object"),
             (
                 "{\"kind\":\"Role\",\"apiVersion\":\"v1\"}".to_owned(),
@@ -295,11 +290,11 @@ mod tests {
             ),
             (json!({"user": "a".repeat(LINE_MAX)}).to_string(), "the line is longer than 65536 bytes"),
         ] {
-            let invalid = read_lines(format!("{{}}\n{line}\n").as_bytes(), &mut Vec::new()).unwrap_err();
+            let invalid = read_lines(format!("{{}}\n{line}\n").as_bytes()).unwrap_err();
             assert_eq!(invalid.number, 2, "{problem}");
             assert_eq!(invalid.problem.to_string(), problem);
         }
 
-        assert_eq!(read_lines(b"{", &mut Vec::new()).unwrap_err().number, 1);
+        assert_eq!(read_lines(b"{").unwrap_err().number, 1);
     }
 }

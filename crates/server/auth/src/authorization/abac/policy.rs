@@ -1,6 +1,7 @@
 //! One policy, and the requests that it allows.
 
 use crate::authorization::{Attributes, PolicyRule};
+use pintle_config::{UnknownResource, check_resource_name};
 use pintle_context::path_matches;
 use pintle_identity::{AUTHENTICATED, User};
 use pintle_meta::{Str, Value};
@@ -29,20 +30,28 @@ pub(super) struct Policy {
     pub(super) non_resource_path: Str,
 }
 
-/// Field with a value of another type.
+/// Fields that have a wrong type, or not the effect that their author expects.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum FieldTypeError {
+pub(super) enum InvalidPolicy {
     #[error("{0} must be a string")]
     NotString(&'static str),
     #[error("{0} must be true or false")]
     NotBool(&'static str),
+    #[error("the policy is for nobody; set spec.user or spec.group")]
+    NoSubject,
+    #[error(
+        "with `*` as its user or group, a policy is for all authenticated users; remove the `*` or the name"
+    )]
+    NameBesideWildcard,
+    #[error("resource: {0}")]
+    Resource(UnknownResource),
 }
 
 impl Policy {
     /// Reads the fields of version v1beta1.
     ///
     /// Upstream: v1beta1.Convert_v1beta1_Policy_To_abac_Policy
-    pub(super) fn v1beta1(spec: &Value) -> Result<Policy, FieldTypeError> {
+    pub(super) fn v1beta1(spec: &Value) -> Result<Policy, InvalidPolicy> {
         let policy = Policy {
             user: text(spec, "user")?,
             group: text(spec, "group")?,
@@ -53,6 +62,11 @@ impl Policy {
             non_resource_path: text(spec, "nonResourcePath")?,
         };
 
+        if policy.user.is_empty() && policy.group.is_empty() {
+            return Err(InvalidPolicy::NoSubject);
+        }
+        policy.check_names()?;
+
         let is_for_all = policy.user == ALL || policy.group == ALL;
         Ok(if is_for_all { policy.of_all_users() } else { policy })
     }
@@ -60,7 +74,7 @@ impl Policy {
     /// Reads the fields of version v0, in which a missing field matches everything.
     ///
     /// Upstream: v0.Convert_v0_Policy_To_abac_Policy
-    pub(super) fn v0(policy: &Value) -> Result<Policy, FieldTypeError> {
+    pub(super) fn v0(policy: &Value) -> Result<Policy, InvalidPolicy> {
         let user = text(policy, "user")?;
         let group = text(policy, "group")?;
         let resource = text(policy, "resource")?;
@@ -79,7 +93,26 @@ impl Policy {
             namespace: or_all(namespace),
             non_resource_path: if has_paths { ALL.into() } else { Str::new() },
         };
+        policy.check_names()?;
         Ok(if is_for_all { policy.of_all_users() } else { policy })
+    }
+
+    fn check_names(&self) -> Result<(), InvalidPolicy> {
+        let subjects = [self.user.as_str(), self.group.as_str()];
+        let is_name = |subject: &&str| ![ALL, "", AUTHENTICATED].contains(subject);
+        if subjects.contains(&ALL) && subjects.iter().any(is_name) {
+            return Err(InvalidPolicy::NameBesideWildcard);
+        }
+
+        // Other unknown names may be right: impersonation and reviews ask about resources that no URL has.
+        match check_resource_name(&self.api_group, &self.resource) {
+            Err(UnknownResource::Misnamed(meant))
+                if self.api_group == ALL || self.api_group == meant.group =>
+            {
+                Err(InvalidPolicy::Resource(UnknownResource::Misnamed(meant)))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The same policy for all authenticated users.
@@ -107,14 +140,8 @@ impl Policy {
             && matches(&self.api_group, request.group)
     }
 
-    /// A policy without a user and a group is for nobody.
-    ///
     /// Upstream: abac.subjectMatches
     fn is_for(&self, user: &User) -> bool {
-        if self.user.is_empty() && self.group.is_empty() {
-            return false;
-        }
-
         let matches_user = self.user.is_empty() || self.user == user.name;
         matches_user && (self.group.is_empty() || user.is_in(&self.group))
     }
@@ -147,17 +174,17 @@ impl Policy {
     }
 }
 
-fn text(policy: &Value, field: &'static str) -> Result<Str, FieldTypeError> {
+fn text(policy: &Value, field: &'static str) -> Result<Str, InvalidPolicy> {
     match &policy[field] {
         Value::Null => Ok(Str::new()),
-        value => value.as_str().map(Str::from).ok_or(FieldTypeError::NotString(field)),
+        value => value.as_str().map(Str::from).ok_or(InvalidPolicy::NotString(field)),
     }
 }
 
-fn flag(policy: &Value, field: &'static str) -> Result<bool, FieldTypeError> {
+fn flag(policy: &Value, field: &'static str) -> Result<bool, InvalidPolicy> {
     match &policy[field] {
         Value::Null => Ok(false),
-        value => value.as_bool().ok_or(FieldTypeError::NotBool(field)),
+        value => value.as_bool().ok_or(InvalidPolicy::NotBool(field)),
     }
 }
 
@@ -188,8 +215,7 @@ mod tests {
             (r#""user":"alice","group":"ops""#, false),
             (r#""user":"bob","group":"dev""#, false),
             (r#""user":"*""#, true),
-            (r#""group":"*","user":"bob""#, true),
-            ("", false),
+            (r#""group":"*","user":"*""#, true),
         ] {
             assert_eq!(v1beta1(&format!("{{{subject}}}")).is_for(&alice), is_for, "{subject}");
         }
@@ -253,7 +279,7 @@ mod tests {
         };
 
         assert_eq!(read("{}"), all);
-        assert_eq!(read(r#"{"user":"*","group":"dev"}"#), all);
+        assert_eq!(read(r#"{"user":"*"}"#), all);
 
         let pods = read(r#"{"user":"bob","resource":"pods","readonly":true}"#);
         let expected = Policy {

@@ -50,7 +50,7 @@ impl ConfiguredAuthorizer {
 #[derive(Debug, thiserror::Error)]
 enum ConfigurationError {
     #[error("{0}")]
-    TrailingSettings(String),
+    FurtherDocument(String),
     #[error("failed to load AuthorizationConfiguration from file: {0}")]
     Decode(String),
     #[error("{}", aggregate(.0))]
@@ -66,6 +66,7 @@ fn read(
     text: &[u8],
     required: &[AuthorizationMode],
 ) -> Result<Vec<ConfiguredAuthorizer>, ConfigurationError> {
+    check_single_document(text).map_err(ConfigurationError::FurtherDocument)?;
     let document =
         if text.is_empty() { Value::map() } else { KIND.decode(text).map_err(ConfigurationError::Decode)? };
     let authorizers = document.items_at(&["authorizers"]);
@@ -161,8 +162,7 @@ impl AuthorizationFile {
     /// [`AuthorizationFileError`].
     pub fn load(path: &Path) -> Result<AuthorizationFile, AuthorizationFileError> {
         let text = std::fs::read(path).map_err(|error| AuthorizationFileError::new(path, error))?;
-        let configured =
-            read_file(path, &text, &[]).map_err(|error| AuthorizationFileError::new(path, error))?;
+        let configured = read(&text, &[]).map_err(|error| AuthorizationFileError::new(path, error))?;
 
         let modes = configured.iter().map(ConfiguredAuthorizer::mode);
         let required = modes.filter(|mode| *mode != AuthorizationMode::Webhook).collect();
@@ -191,8 +191,7 @@ impl AuthorizationFile {
         }
         self.text = text;
 
-        let configured =
-            read_file(&self.path, &self.text, &self.required).map_err(|error| self.error(error))?;
+        let configured = read(&self.text, &self.required).map_err(|error| self.error(error))?;
         if configured == self.configured {
             return Ok(None);
         }
@@ -205,13 +204,4 @@ impl AuthorizationFile {
     fn error(&self, reason: impl Display) -> AuthorizationFileError {
         AuthorizationFileError::new(&self.path, reason)
     }
-}
-
-fn read_file(
-    path: &Path,
-    text: &[u8],
-    required: &[AuthorizationMode],
-) -> Result<Vec<ConfiguredAuthorizer>, ConfigurationError> {
-    check_single_document(path, text).map_err(ConfigurationError::TrailingSettings)?;
-    read(text, required)
 }

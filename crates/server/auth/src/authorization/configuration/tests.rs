@@ -164,3 +164,9 @@ fn built_in_types_can_not_be_removed() {
     let error = read(text.as_bytes(), &required).unwrap_err();
     assert_eq!(error.to_string(), "missing required types: [Node RBAC]");
 }
+
+#[test]
+fn authorizers_in_a_second_document_are_refused() {
+    let text = format!("{HEAD}authorizers: [{{type: RBAC, name: rbac}}]\n---\n{HEAD}");
+    assert!(read(text.as_bytes(), &[]).unwrap_err().to_string().contains("second document"));
+}
