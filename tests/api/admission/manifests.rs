@@ -191,6 +191,10 @@ async fn valid_changes_are_loaded_and_invalid_ones_keep_the_previous_manifests()
     wait_for_loads(&mut cluster, "failure", 2).await;
     cluster.error(422, "POST", CONFIG_MAPS, &named("first")).await;
 
+    std::fs::write(&file, "").unwrap();
+    wait_for_loads(&mut cluster, "failure", 3).await;
+    cluster.error(422, "POST", CONFIG_MAPS, &named("first")).await;
+
     manifests.write("ValidatingAdmissionPolicy", &deny("configmaps", "second"));
     wait_for_loads(&mut cluster, "success", 2).await;
     cluster.ok("POST", CONFIG_MAPS, &named("first")).await;

@@ -66,7 +66,7 @@ enum LoadError {
     Invalid(PathBuf, InvalidManifest),
 }
 
-/// Files of a directory that are not empty, in the order of their names.
+/// Files of a directory, in the order of their names.
 struct Files(Vec<(PathBuf, Vec<u8>)>);
 
 /// The directory in the configuration of a plugin; `None` if it has none.
@@ -163,7 +163,6 @@ impl Files {
         let mut files = Vec::new();
         for path in paths {
             match std::fs::read(&path) {
-                Ok(text) if text.is_empty() => {}
                 Ok(text) => files.push((path, text)),
                 Err(error) => return Err(LoadError::Read(path, error)),
             }

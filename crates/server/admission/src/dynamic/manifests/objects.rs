@@ -49,6 +49,8 @@ pub(super) enum InvalidManifest {
     Json(#[from] ParseError),
     #[error("line {line}: only a comment may follow the document separator")]
     Separator { line: usize },
+    #[error("the file is empty; to unload its manifests, delete it")]
+    Empty,
     #[error("a document has no object; remove it, or move its comments into another document")]
     NoObject,
     #[error("{0}")]
@@ -223,10 +225,15 @@ fn decode_strictly(document: Value, schema: &Struct) -> Result<Value, InvalidMan
 const SEPARATOR: &[u8] = b"---";
 
 /// Parses all documents that are not blank. Unlike in other files, one that has only comments is an error, as in
-/// kube-apiserver: a file that is cut off after its header must not remove its manifests.
+/// kube-apiserver: a file that is cut off after its header must not remove its manifests. Nor must an empty one,
+/// which an editor or a full disk leaves behind.
 ///
 /// Upstream: manifest.splitYAMLDocuments
 pub(super) fn read_documents(text: &[u8]) -> Result<Vec<Value>, InvalidManifest> {
+    if text.trim_ascii().is_empty() {
+        return Err(InvalidManifest::Empty);
+    }
+
     let documents = split(text)?.into_iter().map(<[u8]>::trim_ascii);
     documents.filter(|document| !document.is_empty()).map(parse_strictly).collect()
 }

@@ -106,6 +106,8 @@ fn one_invalid_file_fails_the_directory() {
 #[test]
 fn documents_are_split_and_parsed_as_in_kube_apiserver() {
     for (text, problem) in [
+        ("", "the file is empty"),
+        (" \n\n", "the file is empty"),
         ("# Licence\n", "has no object"),
         ("# Licence\n---\na: 1", "has no object"),
         ("---\n", "has no object"),
@@ -121,7 +123,6 @@ fn documents_are_split_and_parsed_as_in_kube_apiserver() {
         assert!(error.contains(problem), "{text}: {error}");
     }
 
-    assert!(objects::read_documents(b" \n\n").unwrap().is_empty());
     // YAML has no surrogate pairs.
     let read = objects::read_documents(br#"{"a": "\ud83d\ude00"}"#).unwrap();
     assert_eq!(read[0].text_at(&["a"]), "\u{1f600}");
