@@ -43,6 +43,8 @@ const OTHER_NAMES: &[&str] = &[
     "node",
     "pod",
     "serviceaccount",
+    // An operation of a JSON patch.
+    "op",
     // Continue tokens.
     "rv",
     "v",

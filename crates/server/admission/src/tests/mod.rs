@@ -1,6 +1,7 @@
 //! Admission with a stale watch cache. The clock is paused and all tasks run on one thread, so the cache gets
 //! a write only when a test awaits something.
 
+mod json_patch;
 mod shortages;
 
 use super::*;

@@ -16,11 +16,11 @@ const IS_NEW_POD: &str = "!(!object.metadata.name.matches('^p+$') && oldObject =
 const IS_NOT_ALLOWED: &str = "!authorizer.requestResource.check('delete').allowed()";
 const WAIT: Duration = Duration::from_secs(15);
 
-fn pod_rules() -> Json {
+pub(super) fn pod_rules() -> Json {
     json!([{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}])
 }
 
-async fn cluster_with(configurations: &[(&str, Json)]) -> Cluster {
+pub(super) async fn cluster_with(configurations: &[(&str, Json)]) -> Cluster {
     let cluster = Cluster::start().await;
     cluster.put("namespaces/n", ACTIVE).await;
     cluster.put("serviceaccounts/n/default", ACCOUNT).await;

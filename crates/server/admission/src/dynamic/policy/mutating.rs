@@ -321,11 +321,8 @@ fn apply_json_patch(
         }
     }
 
-    let patched = match JsonPatch::from_document(patch).and_then(|patch| patch.apply(&versioned.object)) {
-        Ok(patched) => patched,
-        // This is how a patch makes itself depend on the object.
-        Err(PatchError::TestFailed(_)) => return Ok(versioned.object.clone()),
-        Err(error) => return Err(MutationError::JsonPatch(error)),
+    let Some(patched) = apply_operations(patch, &versioned.object).map_err(MutationError::JsonPatch)? else {
+        return Ok(versioned.object.clone());
     };
 
     let (object, unknown) = versioned.decode(patched).map_err(MutationError::PatchedObject)?;
@@ -333,6 +330,27 @@ fn apply_json_patch(
         return Ok(versioned.defaulted(object));
     }
     Err(MutationError::UnknownFields(unknown))
+}
+
+/// The patched object; `None` if a `test` fails, by which a patch makes itself depend on the object.
+///
+/// A `test` for `value: null` always fails, unlike in the patch of a request: kube-apiserver passes the null of a policy
+/// to its library as a value that no field has. A `test` without a value passes for a missing field.
+fn apply_operations(patch: &Value, object: &Value) -> Result<Option<Value>, PatchError> {
+    let tests_for_null = |operation: &Value| {
+        operation.text_at(&["op"]) == "test" && operation.get("value").is_some_and(Value::is_null)
+    };
+    let operations = patch.items_at(&[]);
+
+    let applied = match operations.iter().position(tests_for_null) {
+        // The errors up to that operation still count.
+        Some(last) => {
+            let reached: Value = operations[..=last].iter().cloned().collect();
+            JsonPatch::from_document(&reached)?.apply(object).map(|_| None)
+        }
+        None => JsonPatch::from_document(patch)?.apply(object).map(Some),
+    };
+    if matches!(applied, Err(PatchError::TestFailed(_))) { Ok(None) } else { applied }
 }
 
 fn check_type_names(value: &Val<'_>) -> Result<(), MutationError> {
