@@ -91,13 +91,14 @@ impl AuditRecord {
         Arc::clone(&self.context)
     }
 
-    /// Emits the first event, before the request does anything.
+    /// Emits the first event, before the request does anything. While a strict backend fails, the policy can't omit
+    /// this event: it stops the request if it is lost too, and otherwise shows that the backend has recovered.
     ///
     /// # Errors
     /// If the request must not continue. After [`NotStored::Failed`], the record has no further events.
     pub async fn request_received(&mut self) -> Result<(), NotStored> {
         self.reserve_room().await?;
-        if self.detail.omitted.has(Stage::RequestReceived) {
+        if self.detail.omitted.has(Stage::RequestReceived) && !self.backends.has_failing_strict() {
             return Ok(());
         }
 

@@ -187,6 +187,34 @@ async fn request_that_strict_mode_rejects_has_no_second_event() {
     assert_eq!(log.audit.counts().events, 1);
 }
 
+#[tokio::test]
+async fn strict_mode_rejects_requests_while_the_log_fails_although_the_first_stage_is_omitted() {
+    let rule = "{level: Metadata, omitStages: [RequestReceived]}";
+    let log = Log::start_in_mode("outage", rule, AuditMode::BlockingStrict);
+    let file = log.directory.join("audit.log");
+    let request = async || {
+        let mut record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
+        record.request_received().await?;
+        record.responded(response::text(200, "ok")).await;
+        Ok::<(), NotStored>(())
+    };
+
+    std::fs::remove_file(&file).unwrap();
+    std::fs::create_dir(&file).unwrap();
+    assert_eq!(request().await, Ok(()), "this one reveals the failure");
+    assert_eq!(request().await, Err(NotStored::Failed));
+    assert_eq!(request().await, Err(NotStored::Failed));
+
+    std::fs::remove_dir(&file).unwrap();
+    assert_eq!(request().await, Ok(()));
+    assert_eq!(request().await, Ok(()));
+
+    let text = std::fs::read_to_string(&file).unwrap();
+    let stages = text.lines().map(|line| parse(line.as_bytes()).unwrap().text_at(&["stage"]).to_owned());
+    assert_eq!(Vec::from_iter(stages), ["RequestReceived", "ResponseComplete", "ResponseComplete"]);
+    std::fs::remove_dir_all(&log.directory).unwrap();
+}
+
 #[test]
 fn object_that_is_too_deep_for_receivers_is_recorded_as_text() {
     let recorded = |depth: usize| {

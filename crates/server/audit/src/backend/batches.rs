@@ -1,6 +1,7 @@
 //! Takes batches of events from a queue and stores them: for a webhook in a task, and for a log file on a thread of its own.
 //! A request wakes that thread, and the thread wakes the request, with no task between them.
 
+use super::health::Health;
 use super::log_file::LogFile;
 use super::lost_events::LostEvents;
 use super::queue::{Batch, Queue};
@@ -56,6 +57,7 @@ pub(super) struct Batches {
     pub(super) throttle: Option<Throttle>,
     pub(super) target: Target,
     pub(super) lost: Arc<LostEvents>,
+    pub(super) health: Arc<Health>,
 }
 
 impl Batches {
@@ -96,7 +98,7 @@ impl Batches {
                 throttle.wait().await;
             }
 
-            let stored = store(self.target.clone(), batch, Arc::clone(&self.lost));
+            let stored = store(self.target.clone(), batch, Arc::clone(&self.lost), Arc::clone(&self.health));
             match self.target {
                 // Lines of a log file keep their order.
                 Target::Log(_) => stored.await,
@@ -112,17 +114,17 @@ impl Batches {
 }
 
 impl Target {
-    async fn write(self, events: Vec<Bytes>) -> Result<(), StoreError> {
+    async fn write(self, events: Vec<Bytes>, health: &Health) -> Result<(), StoreError> {
         match self {
-            Target::Log(log) => log.write(&events)?,
-            Target::Webhook(webhook) => webhook.send(&events).await?,
+            Target::Log(log) => health.observe(async { log.write(&events) }).await?,
+            Target::Webhook(webhook) => webhook.send(&events, health).await?,
         }
         Ok(())
     }
 }
 
-async fn store(target: Target, batch: Batch, lost: Arc<LostEvents>) {
-    match target.write(batch.events()).await {
+async fn store(target: Target, batch: Batch, lost: Arc<LostEvents>, health: Arc<Health>) {
+    match target.write(batch.events(), &health).await {
         Ok(()) => batch.stored(),
         Err(error) => lost.add(batch.len(), &error.to_string()),
     }

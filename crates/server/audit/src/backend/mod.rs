@@ -9,6 +9,7 @@
 //! events are queued.
 
 mod batches;
+mod health;
 mod log_file;
 mod lost_events;
 mod queue;
@@ -24,6 +25,7 @@ use super::AuditCounts;
 use crate::recorded_body::TRUNCATED;
 use batches::{BatchLimits, Batches, Target, Throttle};
 use bytes::Bytes;
+use health::Health;
 use log_file::LogFile;
 use lost_events::LostEvents;
 use pintle_config::{
@@ -88,6 +90,7 @@ struct Backend {
     bytes_with_objects: usize,
     queue: Arc<Queue>,
     lost: Arc<LostEvents>,
+    health: Arc<Health>,
 }
 
 impl Backends {
@@ -145,6 +148,11 @@ impl Backends {
     /// Whether a request must not begin before its first event is stored.
     pub(super) fn are_strict(&self) -> bool {
         self.all().any(|backend| backend.mode == AuditMode::BlockingStrict)
+    }
+
+    /// Whether a backend in the mode `blocking-strict` would probably lose the events of a request.
+    pub(super) fn has_failing_strict(&self) -> bool {
+        self.all().any(|backend| backend.mode == AuditMode::BlockingStrict && backend.health.is_failing())
     }
 
     /// Runs `work` on a thread that may block. [`shutdown`](Self::shutdown) waits for it.
@@ -252,6 +260,7 @@ impl Backend {
         };
         let queue = Arc::new(Queue::new(max_events, QUEUE_BYTES, limits.events));
         let lost = Arc::new(LostEvents::new(name));
+        let health = Arc::new(Health::default());
 
         let batches = Batches {
             queue: Arc::clone(&queue),
@@ -259,6 +268,7 @@ impl Backend {
             throttle: delivery.throttle.map(Throttle::new),
             target,
             lost: Arc::clone(&lost),
+            health: Arc::clone(&health),
         };
         batches.start(tasks).map_err(BackendError::Thread)?;
 
@@ -269,7 +279,7 @@ impl Backend {
             // Only the requests that had begun when the queue became full get here.
             AuditMode::Blocking | AuditMode::BlockingStrict => 2 * QUEUE_BYTES,
         };
-        Ok(Backend { mode: delivery.mode, max_event_size, bytes_with_objects, queue, lost })
+        Ok(Backend { mode: delivery.mode, max_event_size, bytes_with_objects, queue, lost, health })
     }
 
     fn store(&self, events: &[Bytes], room: Room) -> Receipt {
@@ -375,6 +385,7 @@ mod tests {
             bytes_with_objects: 7 * SMALL_EVENT,
             queue: Arc::new(Queue::new(100, 10 * SMALL_EVENT, 100)),
             lost: Arc::new(LostEvents::new("webhook")),
+            health: Arc::default(),
         };
         let large =
             Bytes::from(r#"{"auditID":"a","requestObject":"x"}"#.replace('x', &"x".repeat(3 * SMALL_EVENT)));

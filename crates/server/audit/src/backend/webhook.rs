@@ -2,6 +2,7 @@
 //!
 //! Upstream: k8s.io/apiserver/plugin/pkg/audit/webhook
 
+use super::health::Health;
 use crate::event;
 use bytes::Bytes;
 use pintle_config::{AuditWebhookConfig, EgressSelector, Network};
@@ -35,12 +36,13 @@ impl Webhook {
         Ok(Webhook { client, backoff, sources })
     }
 
-    /// Sends events as an EventList. Unlike those of other webhooks, all errors are retried.
+    /// Sends events as an EventList. Unlike those of other webhooks, all errors are retried. `health` learns of
+    /// each attempt, because the retries can take minutes.
     ///
     /// Upstream: webhook.retryOnError
-    pub(super) async fn send(&self, events: &[Bytes]) -> Result<(), WebhookError> {
+    pub(super) async fn send(&self, events: &[Bytes], health: &Health) -> Result<(), WebhookError> {
         let list = event_list(events);
-        let notify = || self.client.notify(list.clone(), TIMEOUT);
+        let notify = || health.observe(self.client.notify(list.clone(), TIMEOUT));
         self.backoff.retry_if(self.sources, |_| true, notify).await
     }
 }
