@@ -3,6 +3,7 @@
 mod backends;
 mod contents;
 mod paths;
+mod secrets;
 mod stages;
 
 use pintle_meta::Value;

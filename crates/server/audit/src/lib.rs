@@ -21,7 +21,7 @@ pub use record::{AuditRecord, AuditedRequest};
 
 use backend::Backends;
 use pintle_config::{AuditConfig, EgressSelector};
-use pintle_context::Received;
+use pintle_context::{AuditAnnotations, Received, RequestInfo};
 use pintle_identity::User;
 use pintle_meta::KubernetesVersion;
 use pintle_sources::Sources;
@@ -117,6 +117,32 @@ impl Audit {
 
         let backends = Arc::clone(&auditor.backends);
         Some(Box::new(AuditRecord::new(backends, auditor.sources, auditor.version, detail, request, user)))
+    }
+
+    /// Opens the record of a get or list that `request` has made through another URL, so that the rules for the resource
+    /// apply to it. Its events have the audit ID and the URL of `request`. `user` is the one as whom that acts.
+    pub fn open_read(
+        &self,
+        request: &Received,
+        user: &User,
+        read: &RequestInfo,
+        is_allowed: bool,
+    ) -> Option<Box<AuditRecord>> {
+        let annotations = Arc::new(AuditAnnotations::enabled());
+        annotations.add("authorization.k8s.io/decision", || if is_allowed { "allow" } else { "forbid" });
+        let audited = AuditedRequest {
+            info: read,
+            annotations: &annotations,
+            latency: None,
+            ..AuditedRequest::from(request)
+        };
+
+        let Some(client) = &user.impersonator else { return self.open_request(&audited, Some(user)) };
+        let record = self.open_request(&audited, Some(&client.user))?;
+        // The right `impersonate-on:user-info:VERB` belongs to the constraint `impersonate:user-info`.
+        let prefix = client.constraint.as_ref().map_or("", |constraint| constraint.verb_prefix);
+        record.context().record_impersonation(user, &prefix.trim_end_matches(':').replacen("-on:", ":", 1));
+        Some(record)
     }
 
     /// Level that the policy gives a request; `None` if audit logging is disabled.

@@ -154,6 +154,21 @@ impl AuditRecord {
         self.emit(Stage::ResponseStarted).await;
     }
 
+    /// Emits all events of a read whose result is not sent yet. They have no objects.
+    ///
+    /// # Errors
+    /// If the result must not be sent.
+    pub async fn completed(mut self: Box<Self>, failure: Option<Status>) -> Result<(), NotStored> {
+        self.request_received().await?;
+
+        let code = failure.as_ref().map_or(StatusCode::OK.as_u16(), |status| status.code);
+        self.response = Some(RecordedResponse { code, status: failure, object: None });
+        self.is_finished = true;
+
+        let deadline = self.deadline;
+        self.store(&[Stage::ResponseComplete]).wait(deadline).await
+    }
+
     /// Emits the event of the stage Panic, which is the last one.
     pub async fn panicked(mut self: Box<Self>, message: &str) {
         let text = format!("APIServer panic'd: {message}");
