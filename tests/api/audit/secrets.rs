@@ -63,6 +63,19 @@ async fn each_read_of_a_secret_has_an_event_and_none_has_the_content() {
         assert_eq!(accesses(&audited.events(&id)), expected, "{id}");
     }
 
+    // Each of these errors quotes the stored password, or the one in the patch.
+    let apply = r#"{"apiVersion":"v1","kind":"Secret","stringData":{"a":["hunter2"]}}"#;
+    for (media_type, patch) in [
+        ("application/merge-patch+json", r#"{"data":{"a":1}}"#),
+        ("application/strategic-merge-patch+json", r#"{"data":{"a":"hunter2!"}}"#),
+        ("application/apply-patch+yaml", apply),
+    ] {
+        let path = format!("{SECRETS}/db?fieldManager=a");
+        let reply = audited.send(media_type, "PATCH", &path, &[("content-type", media_type)], patch).await;
+        let expected = format!("Metadata,admin,,patch,default,db,{}", reply.status);
+        assert_eq!(accesses(&audited.events(media_type)), [expected]);
+    }
+
     let log = std::fs::read_to_string(audited.directory.path().join("audit.log")).unwrap();
     assert_eq!(log.lines().find(|line| PASSWORD.iter().any(|form| line.contains(form))), None);
 }

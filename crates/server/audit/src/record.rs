@@ -26,6 +26,10 @@ use tokio::time::Instant;
 
 /// Beginning of a Status.
 const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
+/// Codes of the errors of decoding, patching and validation. That of a patch quotes the whole patched object, and
+/// kube-apiserver logs it at every level.
+const QUOTING_CODES: [u16; 3] = [400, 422, 500];
+const HIDDEN_MESSAGE: &str = "(hidden: it may quote a secret value)";
 
 /// Record of an audited request. Dropping it emits the remaining events.
 #[derive(Debug)]
@@ -41,6 +45,8 @@ pub struct AuditRecord {
     is_long_running: bool,
     /// Whether the request changes nothing.
     is_read: bool,
+    /// Whether an error may quote a Secret that the level keeps out of the events.
+    hides_errors: bool,
     /// First event of a request that changes nothing. It is stored together with the next one, which halves
     /// the cost.
     received: Option<Bytes>,
@@ -75,6 +81,7 @@ impl AuditRecord {
             detail,
             is_long_running: request.info.is_long_running(),
             is_read: request.info.is_read(),
+            hides_errors: detail.level < Level::RequestResponse && writes_secret(request.info),
             received: None,
             is_finished: false,
             common: CommonFields::new(detail.level, request, user),
@@ -190,7 +197,14 @@ impl AuditRecord {
     }
 
     fn record_response(&mut self, response: &mut Response) {
-        let status = response.extensions_mut().remove::<Status>();
+        let mut status = response.extensions_mut().remove::<Status>();
+        if let Some(status) = &mut status
+            && self.hides_errors
+            && QUOTING_CODES.contains(&status.code)
+        {
+            HIDDEN_MESSAGE.clone_into(&mut status.message);
+            status.details = None;
+        }
         let mut object = self.response_object(response);
 
         // The Status for a client that accepts no format of it is not negotiated, and not recorded.
@@ -275,6 +289,12 @@ impl Drop for AuditRecord {
         // Nobody can wait for the backends here.
         drop(self.store(&stages));
     }
+}
+
+fn writes_secret(info: &RequestInfo) -> bool {
+    info.resource == "secrets"
+        && info.group.is_empty()
+        && matches!(info.verb.as_str(), "create" | "update" | "patch")
 }
 
 /// Request of a client, or of a built-in controller: what its events say about the request itself.
