@@ -77,7 +77,7 @@ pub(super) async fn run(faults: &Faults) -> Fleet {
         Some(program) => Fleet::start(program, 3).await,
         None => Fleet::start(pintle(), 1).await,
     };
-    let connection = Arc::new(BalancedConnection::new(fleet.balancer.address(), fleet.certificate()));
+    let connection = Arc::new(BalancedConnection::new(fleet.balancer.address(), fleet.certificate(), seed));
     let mut workload = Workload::start(vec![connection.clone()], options(seed));
     connection.allow(batch).await;
 
@@ -222,16 +222,19 @@ struct BalancedConnection {
     allowed: Semaphore,
     /// Whether a watch got a bookmark other than the end of its initial events.
     has_bookmark: Arc<AtomicBool>,
+    /// Decides after which requests a connection is closed.
+    random: Mutex<StdRng>,
 }
 
 impl BalancedConnection {
-    fn new(address: SocketAddr, certificate: PathBuf) -> BalancedConnection {
+    fn new(address: SocketAddr, certificate: PathBuf, seed: u64) -> BalancedConnection {
         BalancedConnection {
             address,
             certificate,
             idle: Mutex::default(),
             allowed: Semaphore::new(0),
             has_bookmark: Arc::default(),
+            random: Mutex::new(StdRng::seed_from_u64(seed)),
         }
     }
 
@@ -268,7 +271,8 @@ impl BalancedConnection {
         let (head, body) = response.into_parts();
         let body = body.collect().await.map_err(no_response)?.to_bytes();
 
-        if !rand::random_ratio(1, RECONNECT_ONE_IN) {
+        let reconnects = self.random.lock().random_ratio(1, RECONNECT_ONE_IN);
+        if !reconnects {
             self.idle.lock().push_back(connection);
         }
         Ok(Response::from_parts(head, stream::iter([Ok(body)]).boxed()))
