@@ -17,6 +17,7 @@ mod service_accounts;
 mod tls;
 mod token_webhook;
 mod tokens;
+mod watches;
 
 use pintle_tests::{Apiserver, Protocol, Reply};
 

@@ -7,14 +7,14 @@ mod trust;
 use crate::fixtures::{
     AGGREGATED, API_SERVICES, CONFIG_MAPS, CRDS, SERVICES, crd_with_schema, find_condition, json_text, named,
 };
-use extension::Extension;
+pub(crate) use extension::Extension;
 use http_body_util::BodyExt;
 use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, Kubectl, Protocol, Server, TOKEN, request};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-const EXAMPLE: &str = "/apis/example.com/v1";
+pub(crate) const EXAMPLE: &str = "/apis/example.com/v1";
 
 /// A Service for the extension, and an APIService for one of its groups.
 fn objects(port: u16, group: &str, version: &str) -> [String; 2] {
@@ -37,7 +37,7 @@ async fn until_reason(cluster: &mut Cluster, name: &str, reason: &str) {
     cluster.until(&format!("{API_SERVICES}/{name}"), has_reason).await;
 }
 
-async fn register(cluster: &mut Cluster, extension: &Extension, group: &str, version: &str) {
+pub(crate) async fn register(cluster: &mut Cluster, extension: &Extension, group: &str, version: &str) {
     let [service, api_service] = objects(extension.port, group, version);
     cluster.ok("POST", SERVICES, &service).await;
     cluster.ok("POST", API_SERVICES, &api_service).await;

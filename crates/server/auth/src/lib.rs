@@ -1,11 +1,14 @@
 //! Authentication, impersonation and authorization: who the user is, and whether the user may make a request.
 //!
-//! It runs before the body of a request is read, so it never sees the object.
+//! It runs before the body of a request is read, so it never sees the object. The access of a watch is checked again
+//! while it is open.
 #![cfg_attr(test, allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests use `json!`"))]
 
 mod authentication;
 mod authorization;
 mod metrics;
+mod validity;
+mod watches;
 
 pub use authentication::jwt::{Algorithm, Claims, Jwt, KeySet, PublicKey};
 pub use authentication::service_account::{
@@ -26,6 +29,8 @@ pub use authorization::{
     Authorizer, AuthorizerError, AuthorizerFactory, ConfiguredAuthorizer, Decision, Evaluation,
     NodeAuthorizer, PolicyFileError, PolicyRule, Rbac, Unauthorized, UserRules, authorize,
 };
+pub use validity::{DecisionInputs, Validity};
+pub use watches::WatchAccess;
 
 /// Rules of roles, for the check of escalation.
 pub mod rbac {

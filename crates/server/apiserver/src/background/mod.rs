@@ -1,8 +1,8 @@
 //! Background loops of the API server: bootstrap objects, repair of ClusterIPs and node ports, storage health
-//! checks and metrics, compaction, endpoints and identity of the server, the index of roles, custom
-//! resources, configuration files, encryption at rest, labels of used legacy tokens, cleanup of caches, and
-//! controllers for clusters without a controller manager. All loops end on shutdown. They write objects only
-//! through the pipeline that requests use.
+//! checks and metrics, compaction, endpoints and identity of the server, the index of roles, the
+//! access of open watches, custom resources, configuration files, encryption at rest, labels of used legacy tokens,
+//! cleanup of caches, and controllers for clusters without a controller manager. All loops end on shutdown. They
+//! write objects only through the pipeline that requests use.
 
 mod accounts;
 mod admission_manifests;
@@ -53,6 +53,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     let flow_controller = flow_control::ConfigController::new(server);
     spawn(bootstrap::run(shared(), flow_controller.clone()).boxed());
     spawn(server.access.rbac.clone().run_informers().boxed());
+    spawn(Arc::clone(&server.access.authorization).check_watches().boxed());
     spawn(storage_health::run(shared()).boxed());
     spawn(compaction::run(shared()).boxed());
     spawn(storage_metrics::sizes(shared()).boxed());

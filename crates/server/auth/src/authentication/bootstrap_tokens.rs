@@ -4,6 +4,7 @@
 //! Upstream: bootstrap.TokenAuthenticator
 
 use super::{TokenAuthenticator, TokenError, TokenUser};
+use crate::validity::Validity;
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use futures_util::future::BoxFuture;
 use pintle_identity::User;
@@ -63,16 +64,24 @@ impl BootstrapTokens {
         let Some((id, secret)) = parse(token) else { return Ok(None) };
         let name = format!("bootstrap-token-{id}");
         let in_use = self.secrets.in_use(NAMESPACE, &name);
+        let mut validity = Validity::default();
+        validity.require_object(&self.secrets, NAMESPACE, &name);
 
         // The token is not signed. So only the watch cache is read, which costs nothing if anybody sends
         // invented ones.
         let found = self.secrets.get(NAMESPACE, &name, Freshness::Any).await;
-        let Some(found) = found.map_err(|status| TokenError(status.message))? else { return Ok(None) };
+        let Some(found) = found.map_err(|status| TokenError::failed(status.message))? else {
+            return Ok(None);
+        };
+        if let Ok(Some(expires)) = expiration(&found) {
+            validity.expire_at(expires);
+        }
 
         match user(&found, id, secret, self.sources.unix_seconds()) {
             Ok(user) => Ok(Some(TokenUser {
                 user: user.into(),
                 objects: in_use.into_iter().collect(),
+                validity,
                 ..TokenUser::default()
             })),
             Err(reason) => {
@@ -114,7 +123,7 @@ fn user(stored: &Value, id: &str, secret: &str, now: i64) -> Result<User, Invali
         return Err(InvalidToken::Type);
     }
 
-    let data = |key| base64::decode(stored.text_at(&["data", key]).as_bytes()).unwrap_or_default();
+    let data = |key| data_of(stored, key);
     if verify_slices_are_equal(&data("token-secret"), secret.as_bytes()).is_err() {
         return Err(InvalidToken::Secret);
     }
@@ -122,9 +131,7 @@ fn user(stored: &Value, id: &str, secret: &str, now: i64) -> Result<User, Invali
         return Err(InvalidToken::Id);
     }
 
-    let expiration = String::from_utf8(data("expiration")).map_err(|_| InvalidToken::ExpirationEncoding)?;
-    let is_current = expiration.is_empty() || Time::parse(&expiration).is_ok_and(|time| time.unix() > now);
-    if !is_current {
+    if expiration(stored)?.is_some_and(|expires| expires <= now) {
         return Err(InvalidToken::Expired);
     }
     if data("usage-bootstrap-authentication") != b"true" {
@@ -135,6 +142,20 @@ fn user(stored: &Value, id: &str, secret: &str, now: i64) -> Result<User, Invali
         String::from_utf8(data("auth-extra-groups")).map_err(|_| InvalidToken::GroupEncoding)?;
     let groups = groups_of(&extra_groups).ok_or(InvalidToken::GroupName)?;
     Ok(User { name: format!("system:bootstrap:{id}"), groups, ..User::default() })
+}
+
+fn data_of(stored: &Value, key: &str) -> Vec<u8> {
+    base64::decode(stored.text_at(&["data", key]).as_bytes()).unwrap_or_default()
+}
+
+/// Unix time at which the token in the Secret `stored` ends; `None` for never.
+fn expiration(stored: &Value) -> Result<Option<i64>, InvalidToken> {
+    let text =
+        String::from_utf8(data_of(stored, "expiration")).map_err(|_| InvalidToken::ExpirationEncoding)?;
+    if text.is_empty() {
+        return Ok(None);
+    }
+    Time::parse(&text).map(|time| Some(time.unix())).map_err(|_| InvalidToken::Expired)
 }
 
 /// Sorted groups of a user with these comma-separated extra groups. `None` if one has an invalid name.

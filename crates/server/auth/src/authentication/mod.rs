@@ -9,6 +9,7 @@ mod anonymous;
 mod bearer;
 mod bootstrap_tokens;
 mod configuration;
+mod credential;
 mod front_proxy;
 pub(crate) mod jwt;
 mod oidc;
@@ -24,6 +25,7 @@ pub use anonymous::Anonymous;
 pub use bearer::TOKEN_PROTOCOL;
 pub use bootstrap_tokens::BootstrapTokens;
 pub use configuration::{AuthenticationConfigError, AuthenticationFile, AuthenticationFileError, JwtIssuer};
+pub(crate) use credential::{Credential, CredentialKey, CredentialState};
 pub use front_proxy::FrontProxy;
 pub use oidc::{IssuerError, JwtAuthenticators};
 pub use token::{AudienceAgnostic, TokenAuthenticator, TokenError, TokenUser, Tokens};
@@ -32,6 +34,8 @@ pub use token_review::review_token;
 pub use token_webhook::TokenWebhook;
 
 use crate::metrics::{AuthenticationResult, client_certificate_expires, record_authentication};
+use crate::watches::Grant;
+use credential::{AcceptedCertificate, Holder};
 use pintle_config::{FeatureGates, Gate};
 use pintle_context::{Received, Warnings};
 use pintle_identity::User;
@@ -62,28 +66,43 @@ pub struct Authentication {
 
 /// User whose credential is valid. Only [`authenticate`] creates it.
 #[derive(Debug)]
-pub struct Identified(Arc<User>);
+pub struct Identified {
+    user: Arc<User>,
+    watch: Option<Box<Grant>>,
+}
 
 impl Identified {
+    /// Only a watch keeps its credential.
+    fn new(
+        received: &Received,
+        user: Arc<User>,
+        credential: impl FnOnce() -> Option<Credential>,
+    ) -> Identified {
+        let is_watch = received.info.is_resource && received.info.verb == "watch";
+        let watch = is_watch.then(|| Box::new(Grant::new(Arc::clone(&user), credential())));
+        Identified { user, watch }
+    }
+
     /// The user, with the group `system:authenticated` unless it is anonymous.
     pub fn user(&self) -> &User {
-        &self.0
+        &self.user
     }
 
     /// Joins the user with the request that had the credential.
     pub fn with_request(self, received: Box<Received>) -> Authenticated {
-        Authenticated { received, user: self.0, _proof: () }
+        Authenticated { received, user: self.user, watch: self.watch, _proof: () }
     }
 }
 
 /// Request with its user. Only [`Identified`] creates it.
 #[derive(Debug)]
-#[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
 pub struct Authenticated {
     /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User who sent the request.
     pub user: Arc<User>,
+    /// `None` unless the request is a watch.
+    pub(crate) watch: Option<Box<Grant>>,
     _proof: (),
 }
 
@@ -123,13 +142,13 @@ pub async fn authenticate(
     let identified =
         pintle_calls::measure(identify(authentication, gates, received, warnings), |outcome, _| {
             let result = match outcome {
-                Some(Ok(user)) => AuthenticationResult::Success(&user.name),
+                Some(Ok(identified)) => AuthenticationResult::Success(&identified.user.name),
                 Some(Err(failed)) => *failed,
                 None => AuthenticationResult::Error,
             };
             record_authentication(result, received.measured.arrived.elapsed());
         });
-    identified.await.map(Identified).map_err(|_| Status::unauthorized())
+    identified.await.map_err(|_| Status::unauthorized())
 }
 
 /// Upstream: authenticator.Config.New, union.AuthenticateRequest
@@ -138,32 +157,32 @@ async fn identify(
     gates: FeatureGates,
     received: &Received,
     warnings: &Warnings,
-) -> Result<Arc<User>, AuthenticationResult<'static>> {
+) -> Result<Identified, AuthenticationResult<'static>> {
     let mut rejected = Vec::new();
 
     let has_user_header = authentication.front_proxy.has_user_header(&received.head.headers);
     if has_user_header {
         match user_of_proxy(authentication, received) {
-            Ok(Some(user)) => return Ok(user),
+            Ok(Some(identified)) => return Ok(identified),
             Ok(None) => {}
             Err(reason) => rejected.push(reason),
         }
     }
 
     match user_of_certificate(authentication, gates, received) {
-        Ok(Some(user)) => return Ok(user),
+        Ok(Some(identified)) => return Ok(identified),
         Ok(None) => {}
         Err(reason) => rejected.push(reason),
     }
 
     match user_of_bearer_token(authentication, received, warnings).await {
-        Ok(Some(user)) => return Ok(user),
+        Ok(Some(identified)) => return Ok(identified),
         Ok(None) => {}
         Err(reason) => rejected.push(reason),
     }
 
     match user_of_subprotocol(authentication, received, warnings).await {
-        Ok(Some(user)) => return Ok(user),
+        Ok(Some(identified)) => return Ok(identified),
         Ok(None) => {}
         Err(reason) => rejected.push(reason),
     }
@@ -179,7 +198,9 @@ async fn identify(
             trace::failed(received, &[]);
             return Err(AuthenticationResult::Failure);
         };
-        return Ok(trace::accepted(received, "anonymous", Arc::new(user)));
+        return Ok(Identified::new(received, trace::accepted(received, "anonymous", Arc::new(user)), || {
+            None
+        }));
     }
 
     trace::failed(received, &rejected);
@@ -193,7 +214,7 @@ async fn identify(
 fn user_of_proxy(
     authentication: &Authentication,
     received: &Received,
-) -> Result<Option<Arc<User>>, Rejected> {
+) -> Result<Option<Identified>, Rejected> {
     let certificate = &received.client.certificate;
     let authorities = authentication.tls.as_ref().and_then(ServerTls::proxy_authorities);
     let headers = &received.head.headers;
@@ -203,7 +224,8 @@ fn user_of_proxy(
     let Some(user) = named else { return Ok(None) };
 
     let user = Arc::new(user.with_authenticated_group());
-    Ok(Some(trace::accepted(received, "front proxy", user)))
+    let user = trace::accepted(received, "front proxy", user);
+    Ok(Some(accept_certificate(authentication, received, user, Holder::FrontProxy)))
 }
 
 /// User of the client certificate.
@@ -211,7 +233,7 @@ fn user_of_certificate(
     authentication: &Authentication,
     gates: FeatureGates,
     received: &Received,
-) -> Result<Option<Arc<User>>, Rejected> {
+) -> Result<Option<Identified>, Rejected> {
     let certificate = &received.client.certificate;
     let Some(lifetime) = certificate.remaining_lifetime(received.arrived) else { return Ok(None) };
     client_certificate_expires(lifetime);
@@ -220,7 +242,24 @@ fn user_of_certificate(
     let reads_uid = gates.is_enabled(Gate::AllowParsingUserUIDFromCertAuth);
     let user =
         certificate.user(authorities.as_ref(), received.arrived, reads_uid).map_err(Rejected::Certificate)?;
-    Ok(user.map(|user| trace::accepted(received, "client certificate", user)))
+    let Some(user) = user else { return Ok(None) };
+
+    let user = trace::accepted(received, "client certificate", user);
+    Ok(Some(accept_certificate(authentication, received, user, Holder::User { reads_uid })))
+}
+
+/// `user` is known by the certificate of the connection.
+fn accept_certificate(
+    authentication: &Authentication,
+    received: &Received,
+    user: Arc<User>,
+    holder: Holder,
+) -> Identified {
+    Identified::new(received, user, || {
+        let tls = authentication.tls.clone().expect("its CA bundle has verified the certificate");
+        let certificate = Arc::clone(&received.client.certificate);
+        Some(Credential::Certificate(AcceptedCertificate { certificate, tls, holder }))
+    })
 }
 
 /// User of the token in the `Authorization` header.
@@ -228,10 +267,10 @@ async fn user_of_bearer_token(
     authentication: &Authentication,
     received: &Received,
     warnings: &Warnings,
-) -> Result<Option<Arc<User>>, Rejected> {
+) -> Result<Option<Identified>, Rejected> {
     let Some(token) = bearer::token(&received.head.headers, warnings) else { return Ok(None) };
     let found = authentication.tokens.authenticate_header(&token, received).await?;
-    Ok(Some(accept_token(&found, received, warnings)))
+    Ok(Some(accept_token(&authentication.tokens, &token, &found, received, warnings)))
 }
 
 /// User of the token in a WebSocket subprotocol.
@@ -239,20 +278,27 @@ async fn user_of_subprotocol(
     authentication: &Authentication,
     received: &Received,
     warnings: &Warnings,
-) -> Result<Option<Arc<User>>, Rejected> {
+) -> Result<Option<Identified>, Rejected> {
     let Some(token) = bearer::websocket_token(&received.head.headers)? else { return Ok(None) };
     let found = authentication.tokens.authenticate(&token).await?;
-    Ok(Some(accept_token(&found, received, warnings)))
+    Ok(Some(accept_token(&authentication.tokens, &token, &found, received, warnings)))
 }
 
 /// Adds the audit annotations and warnings of a valid token to its request. Returns its user.
-fn accept_token(token: &TokenUser, received: &Received, warnings: &Warnings) -> Arc<User> {
-    for (key, value) in &token.annotations {
+fn accept_token(
+    tokens: &Tokens,
+    token: &str,
+    found: &Arc<TokenUser>,
+    received: &Received,
+    warnings: &Warnings,
+) -> Identified {
+    for (key, value) in &found.annotations {
         received.annotations.add(key, || value.as_str());
     }
-    for text in &token.warnings {
+    for text in &found.warnings {
         warnings.add(text.as_str());
     }
 
-    trace::accepted(received, token.authenticator, Arc::clone(&token.user))
+    let user = trace::accepted(received, found.authenticator, Arc::clone(&found.user));
+    Identified::new(received, user, || Some(Credential::Token(tokens.keep(token, found))))
 }

@@ -4,6 +4,7 @@ use super::{Rejected, bearer};
 use pintle_context::{Received, Warnings};
 use pintle_retry::LogLimit;
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::time::Duration;
 
 /// In characters.
@@ -17,11 +18,7 @@ impl Rejected {
         let in_subprotocol = bearer::websocket_token(headers).ok().flatten().map(Cow::Owned);
         let tokens = [bearer::token(headers, &Warnings::default()), in_subprotocol];
 
-        let reason: String = self.to_string().chars().take(REASON_LENGTH_MAX).collect();
-        if tokens.iter().flatten().any(|token| quotes(&reason, token)) {
-            return "invalid bearer token".to_owned();
-        }
-        reason
+        loggable(self, tokens.iter().flatten().map(|token| &**token))
     }
 
     /// Logs it, at the default level once in a minute for each client and kind of credential.
@@ -34,6 +31,15 @@ impl Rejected {
             tracing::debug!(reason = reason(), %address, "credential rejected; responding with 401");
         }
     }
+}
+
+/// The start of a reason, or a general one if that has a piece of one of the tokens.
+pub(super) fn loggable<'a>(reason: &impl Display, tokens: impl IntoIterator<Item = &'a str>) -> String {
+    let reason: String = reason.to_string().chars().take(REASON_LENGTH_MAX).collect();
+    if tokens.into_iter().any(|token| quotes(&reason, token)) {
+        return "invalid bearer token".to_owned();
+    }
+    reason
 }
 
 /// Whether `text` has a piece of the token. Of a long token, only pieces at both ends are looked for.

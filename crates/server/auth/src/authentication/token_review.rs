@@ -69,7 +69,7 @@ fn rejected_status(error: TokenError, sent: &Value) -> Map {
     if let Some(audiences) = kept_field(sent, "audiences") {
         status.insert("audiences", audiences);
     }
-    status.insert("error", error.0);
+    status.insert("error", error.to_string());
     status
 }
 

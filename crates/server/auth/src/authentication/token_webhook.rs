@@ -6,6 +6,7 @@
 use super::token::{CacheKey, CacheSecret};
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use crate::authentication::token::intersect_audiences;
+use crate::validity::Validity;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pintle_config::{EgressSelector, Network, TokenWebhookConfig};
@@ -18,11 +19,14 @@ use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError,
 use pintle_watchcache::{Caches, TtlCache};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 /// Time limit for one response.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of cached responses.
 const RESPONSES_MAX: usize = 32 * 1024;
+/// Most reviews for open watches at one time. Flow control does not limit them.
+const RECHECKS_MAX: usize = 64;
 
 /// Webhook that reviews tokens.
 #[derive(Debug)]
@@ -36,6 +40,7 @@ pub struct TokenWebhook {
     /// Users and rejections, but no errors, by token and audiences. `cache_ttl` covers changes in the webhook.
     responses: Arc<TtlCache<CacheKey, Option<TokenUser>>>,
     cache_ttl: Duration,
+    rechecks: Semaphore,
     sources: Sources,
 }
 
@@ -61,6 +66,7 @@ impl TokenWebhook {
             secret: CacheSecret::default(),
             responses,
             cache_ttl: config.cache_ttl,
+            rechecks: Semaphore::new(RECHECKS_MAX),
             sources,
         })
     }
@@ -78,11 +84,12 @@ impl TokenWebhook {
                 if is_line_due!(()) {
                     tracing::error!(error, "token webhook request failed; rejecting the token");
                 }
-                return Err(TokenError(error));
+                return Err(TokenError::Failed { message: error, retry_after: self.cache_ttl });
             }
         };
 
         let user = status.user(audiences, &self.implicit)?;
+        let user = user.map(|user| TokenUser { validity: Validity::lasting(self.cache_ttl), ..user });
         self.responses.insert(key, user.clone(), self.cache_ttl);
         Ok(user)
     }
@@ -107,6 +114,17 @@ impl TokenAuthenticator for TokenWebhook {
         audiences: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
         Box::pin(self.review(token, audiences))
+    }
+
+    fn recheck<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        Box::pin(async move {
+            let _permit = self.rechecks.acquire().await.expect("the semaphore is never closed");
+            self.review(token, audiences).await
+        })
     }
 }
 
@@ -205,7 +223,7 @@ impl ReviewStatus {
         } else if self.error.is_empty() {
             Ok(None)
         } else {
-            Err(TokenError(self.error))
+            Err(TokenError::Invalid(self.error))
         }
     }
 }
@@ -361,6 +379,6 @@ mod tests {
         };
 
         assert_eq!(rejected(""), Ok(false));
-        assert_eq!(rejected("locked"), Err(TokenError("locked".to_owned())));
+        assert_eq!(rejected("locked"), Err(TokenError::Invalid("locked".to_owned())));
     }
 }

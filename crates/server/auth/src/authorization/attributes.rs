@@ -1,5 +1,6 @@
 //! Attributes of an authorization check.
 
+use crate::validity::{DecisionInputs, Validity};
 use pintle_context::RequestInfo;
 use pintle_identity::User;
 use pintle_meta::field::go_quote;
@@ -37,6 +38,8 @@ pub struct Attributes<'a> {
     pub field_selector: Vec<FieldRequirement>,
     /// Requirements of the label selector, as `field_selector`.
     pub label_selector: Vec<LabelRequirement>,
+    /// Set for a watch. An authorizer adds all that could end its Allow, or turn its result into a Deny.
+    pub inputs: Option<&'a DecisionInputs>,
 }
 
 impl<'a> Attributes<'a> {
@@ -57,6 +60,7 @@ impl<'a> Attributes<'a> {
             name: &info.name,
             field_selector: field_requirements(&info.field_selector),
             label_selector: label_requirements(&info.label_selector),
+            inputs: None,
         }
     }
 
@@ -75,7 +79,20 @@ impl<'a> Attributes<'a> {
             name: "",
             field_selector: Vec::new(),
             label_selector: Vec::new(),
+            inputs: None,
         }
+    }
+
+    /// Calls `limit` if the decision is about a watch.
+    pub(super) fn limit_validity(&self, limit: impl FnOnce(&mut Validity)) {
+        if let Some(inputs) = self.inputs {
+            inputs.limit(limit);
+        }
+    }
+
+    /// Whether the decision is about a watch that is open already, and not about a request.
+    pub(super) fn is_recheck(&self) -> bool {
+        self.inputs.is_some_and(DecisionInputs::is_recheck)
     }
 
     /// Resource and subresource as in the rules of a role: `pods/log`.

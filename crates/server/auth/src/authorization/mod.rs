@@ -32,6 +32,8 @@ pub use rbac::{PolicyRule, Rbac};
 pub(crate) use webhook::Webhook;
 
 use crate::metrics::{AuthorizationResult, record_authorization};
+use crate::validity::Generation;
+use crate::watches::{Grant, Watches};
 use arc_swap::ArcSwap;
 use impersonation::Acting;
 use pintle_context::{Received, Sensitivity, Tracer, Verdict};
@@ -45,21 +47,26 @@ const DECISION: &str = "authorization.k8s.io/decision";
 /// Audit annotation with the reason of the decision.
 const REASON: &str = "authorization.k8s.io/reason";
 
-/// Authorizers, in order. They can be replaced while requests run.
+/// Authorizers, in order, and the open watches that they have allowed. They can be replaced while requests run.
 ///
 /// Upstream: union.unionAuthzHandler
 #[derive(Debug, Default)]
-pub struct Authorization(ArcSwap<Vec<Arc<dyn Authorizer>>>);
+pub struct Authorization {
+    authorizers: ArcSwap<Vec<Arc<dyn Authorizer>>>,
+    generation: Generation,
+    pub(crate) watches: Watches,
+}
 
 impl Authorization {
     /// The first of `authorizers` that has an opinion decides.
     pub fn new(authorizers: Vec<Arc<dyn Authorizer>>) -> Authorization {
-        Authorization(ArcSwap::from_pointee(authorizers))
+        Authorization { authorizers: ArcSwap::from_pointee(authorizers), ..Authorization::default() }
     }
 
     /// Replaces all authorizers. Running checks end with the old ones.
     pub fn replace(&self, authorizers: Vec<Arc<dyn Authorizer>>) {
-        self.0.store(Arc::new(authorizers));
+        self.authorizers.store(Arc::new(authorizers));
+        self.generation.advance();
     }
 
     /// Decision of all authorizers. Under constrained impersonation, the action also needs the right of the client
@@ -78,12 +85,13 @@ impl Authorization {
         self.evaluate_for_user(attributes).await
     }
 
-    async fn evaluate_for_user(&self, attributes: &Attributes<'_>) -> Evaluation {
+    pub(crate) async fn evaluate_for_user(&self, attributes: &Attributes<'_>) -> Evaluation {
         if attributes.user.is_in(MASTERS) {
             return Evaluation::allow("");
         }
 
-        let authorizers = self.0.load();
+        attributes.limit_validity(|validity| validity.require_generation(&self.generation));
+        let authorizers = self.authorizers.load();
         let first = ask(&authorizers, attributes).await;
         // Anonymous users must not cause reads of storage.
         if first.decision != Decision::NoOpinion || attributes.user.name == ANONYMOUS {
@@ -110,14 +118,14 @@ impl Authorization {
             return true;
         }
 
-        let authorizers = self.0.load();
+        let authorizers = self.authorizers.load();
         ask(&authorizers, attributes).await.decision == Decision::Allow
     }
 
     /// Rules of all authorizers that apply to a user in a namespace.
     pub async fn rules(&self, user: &User, namespace: &str) -> UserRules {
         let mut all = UserRules::default();
-        let authorizers = self.0.load();
+        let authorizers = self.authorizers.load();
 
         for authorizer in authorizers.iter() {
             let UserRules { rules, is_incomplete, errors } = authorizer.rules(user, namespace).await;
@@ -205,7 +213,12 @@ async fn ask(authorizers: &[Arc<dyn Authorizer>], attributes: &Attributes<'_>) -
 
     for authorizer in authorizers {
         let evaluation = authorizer.authorize(attributes).await;
-        authorizer.record(evaluation.decision);
+        if !attributes.is_recheck() {
+            authorizer.record(evaluation.decision);
+        }
+        if let (Some(inputs), Some(_)) = (attributes.inputs, &evaluation.error) {
+            inputs.fail();
+        }
         if evaluation.decision != Decision::NoOpinion {
             return evaluation;
         }
@@ -227,12 +240,13 @@ async fn ask(authorizers: &[Arc<dyn Authorizer>], attributes: &Attributes<'_>) -
 
 /// Authorized request. Only [`authorize`] creates it.
 #[derive(Debug)]
-#[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
 pub struct Authorized {
     /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User as whom the request acts, after any impersonation.
     pub user: Arc<User>,
+    /// `None` unless the request is a watch.
+    pub(crate) watch: Option<Arc<Grant>>,
     _proof: (),
 }
 
@@ -240,7 +254,12 @@ impl Authorized {
     /// See [`Received::again`].
     #[must_use]
     pub fn again(&self) -> Authorized {
-        Authorized { received: Box::new(self.received.again()), user: Arc::clone(&self.user), _proof: () }
+        Authorized {
+            received: Box::new(self.received.again()),
+            user: Arc::clone(&self.user),
+            watch: self.watch.clone(),
+            _proof: (),
+        }
     }
 }
 
@@ -258,8 +277,9 @@ pub enum Unauthorized {
 /// # Errors
 /// [`Unauthorized`].
 pub async fn authorize(authorization: &Authorization, request: Acting) -> Result<Authorized, Unauthorized> {
-    let Acting { received, user, .. } = request;
-    let attributes = Attributes::of_request(&user, &received.info);
+    let Acting { received, user, watch, .. } = request;
+    let inputs = watch.as_ref().map(|watch| &watch.inputs);
+    let attributes = Attributes { inputs, ..Attributes::of_request(&user, &received.info) };
 
     // Impersonation has checked the constraint for the request itself.
     let evaluation =
@@ -274,7 +294,7 @@ pub async fn authorize(authorization: &Authorization, request: Acting) -> Result
             received.annotations.add(DECISION, || "allow");
             received.annotations.add(REASON, || reason);
             drop(attributes);
-            Ok(Authorized { received, user, _proof: () })
+            Ok(Authorized { received, user, watch: watch.map(Arc::from), _proof: () })
         }
         Evaluation { error: Some(error), is_loading: true, .. } => {
             Err(Unauthorized::Status(Status::too_many_requests(error, 1)))
@@ -326,7 +346,7 @@ impl Authorization {
             return;
         }
 
-        let authorizers = self.0.load();
+        let authorizers = self.authorizers.load();
         let is_explained =
             authorizers.iter().any(|authorizer| authorizer.explain(attributes, evaluation, &mut step));
         if is_explained {

@@ -2,7 +2,7 @@
 
 use super::MetricType::{Counter, CounterFromStart, Gauge, Histogram};
 use super::Stability::{Alpha, Beta};
-use super::{Descriptor, new};
+use super::{Descriptor, new, ours};
 
 const MATCH_CONDITION_SECONDS: &[f64] = &[0.001, 0.005, 0.01, 0.025, 0.1, 0.2, 0.25];
 /// Powers of two from a millisecond.
@@ -156,4 +156,17 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "Duration of authorization, by result.",
     )
     .with_labels(&["result"]),
+    ours(
+        "pintle_watch_access_checks_total",
+        Counter,
+        "Checks of the credential or the right of an open watch, by result: allowed, denied or error.",
+    )
+    .with_labels(&["result"]),
+    ours(
+        "pintle_watch_access_ended_total",
+        Counter,
+        "Watches that were ended because they had lost their access, by reason: credential, impersonation or \
+         authorization.",
+    )
+    .with_labels(&["reason"]),
 ];

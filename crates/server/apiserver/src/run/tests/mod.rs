@@ -2,12 +2,16 @@
 //! a server does after some time, or during a write. Those that need the client of storage are in the simulation.
 
 mod cluster;
+mod conversions;
+mod data_checks;
+mod deletes;
 mod election;
 mod endpoints;
 mod events;
 mod server;
 mod shutdown;
 mod unread_bodies;
+mod watch_access;
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";

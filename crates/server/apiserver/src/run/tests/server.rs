@@ -8,17 +8,18 @@ use h2::client::{ResponseFuture, SendRequest};
 use http::Request;
 use pintle_config::Config;
 use pintle_handlers::RequestHandler;
+use pintle_identity::ClientCertificate;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_storage::Storage;
+use pintle_storage::StorageClusters;
 use pintle_telemetry::Exporter;
 use pintle_testkit::eventually;
 use pintle_transport::{ServeOptions, serve_connection};
-use std::cell::Cell;
 use std::fmt::Display;
+use std::rc::Rc;
 use std::sync::Arc;
 use tokio::io::{DuplexStream, duplex};
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex, mpsc};
 use tokio::task::{JoinSet, spawn_local};
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
@@ -30,7 +31,7 @@ const SOCKET_BYTES: usize = 64 << 10;
 /// Running server. Dropping it is like a SIGKILL: it removes nothing from storage.
 pub(super) struct TestServer {
     stopping: ShutdownSignals,
-    port: mpsc::Sender<DuplexStream>,
+    port: mpsc::Sender<(DuplexStream, ClientCertificate)>,
     running: AbortOnDropHandle<()>,
 }
 
@@ -40,16 +41,16 @@ pub(super) struct Reply {
 }
 
 impl TestServer {
-    pub(super) fn spawn(config: Config, storage: Arc<dyn Storage>) -> TestServer {
+    pub(super) fn spawn(config: Config, storage: impl Into<StorageClusters>) -> TestServer {
+        let storage = storage.into();
         let stopping = ShutdownSignals::default();
         let (port, backlog) = mpsc::channel(1);
 
         let signals = stopping.clone();
         let running = spawn_local(async move {
-            let backlog = Cell::new(Some(backlog));
-            let serve = |options, handler| {
-                accept(backlog.take().expect("the server starts once"), options, handler).boxed_local()
-            };
+            // It survives a restart.
+            let backlog = Rc::new(Mutex::new(backlog));
+            let serve = |options, handler| accept(Rc::clone(&backlog), options, handler).boxed_local();
             run_without_port(config, storage, Exporter::new([]), &serve, Box::new(|_| ()), signals)
                 .await
                 .unwrap();
@@ -66,8 +67,13 @@ impl TestServer {
 
     /// Opens an HTTP/2 connection.
     pub(super) async fn connect(&self) -> SendRequest<Bytes> {
+        self.connect_with(ClientCertificate::default()).await
+    }
+
+    /// Opens an HTTP/2 connection as if its TLS handshake had this certificate.
+    pub(super) async fn connect_with(&self, certificate: ClientCertificate) -> SendRequest<Bytes> {
         let (client, server) = duplex(SOCKET_BYTES);
-        self.port.send(server).await.expect("the server runs");
+        self.port.send((server, certificate)).await.expect("the server runs");
 
         let (requests, connection) = h2::client::handshake(client).await.unwrap();
         TaskTracker::new().spawn(connection);
@@ -119,14 +125,28 @@ pub(super) fn head(method: &str, path: &str, token: &str, content_type: &str) ->
 }
 
 /// Serves connections until the shutdown closes them.
-async fn accept(mut backlog: mpsc::Receiver<DuplexStream>, options: ServeOptions, handler: RequestHandler) {
+async fn accept(
+    backlog: Rc<Mutex<mpsc::Receiver<(DuplexStream, ClientCertificate)>>>,
+    options: ServeOptions,
+    handler: RequestHandler,
+) {
+    let mut backlog = backlog.lock().await;
     let mut connections = JoinSet::new();
-    while let Some(Some(socket)) = options.phases.close.run_until_cancelled(backlog.recv()).await {
+    while let Some(Some((socket, certificate))) =
+        options.phases.close.run_until_cancelled(backlog.recv()).await
+    {
         let options = options.clone();
         let handler = handler.clone();
         connections.spawn(async move {
-            serve_connection(&options, handler, socket, true, ([192, 0, 2, 200], 1).into(), Arc::default())
-                .await;
+            serve_connection(
+                &options,
+                handler,
+                socket,
+                true,
+                ([192, 0, 2, 200], 1).into(),
+                Arc::new(certificate),
+            )
+            .await;
         });
     }
     connections.shutdown().await;

@@ -120,7 +120,7 @@ impl Algorithm {
 const KEYS_MAX: usize = 1000;
 
 /// Public keys that verify the tokens of an issuer.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeySet(Vec<PublicKey>);
 
 /// Token without a valid signature.

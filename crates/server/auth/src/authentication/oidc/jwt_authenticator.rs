@@ -11,9 +11,10 @@ use super::client::{DiscoveryError, FetchError, Provider, ProviderClient, Verifi
 use super::remote_keys::KEY_REFRESH_INTERVAL;
 use super::unverified_issuer;
 use super::user::{UserError, user};
-use super::verifier::{Verifier, VerifyError};
+use super::verifier::{Verifier, VerifyError, expiry};
 use crate::authentication::configuration::JwtIssuer;
 use crate::authentication::jwt::{Json, Jwt};
+use crate::validity::{Validity, end_after};
 use parking_lot::Mutex;
 use pintle_config::{Egress, EgressSelector, Network};
 use pintle_identity::User;
@@ -32,6 +33,8 @@ use tokio::task::JoinSet;
 const RETRY_MIN: Duration = Duration::from_millis(500);
 /// Longest wait between two requests for the discovery document.
 const RETRY_MAX: Duration = Duration::from_secs(10);
+/// How long an open watch keeps the groups of a distributed claim. Requests keep them as long, in the token cache.
+const DISTRIBUTED_CLAIM_TTL: Duration = Duration::from_secs(10);
 
 /// Verifies the tokens of one issuer, and maps their claims to users.
 #[derive(Debug)]
@@ -80,6 +83,19 @@ pub(super) enum JwtError {
     User(#[from] UserError),
 }
 
+impl JwtError {
+    /// Whether it is not known if the token is valid.
+    pub(super) fn is_failure(&self) -> bool {
+        match self {
+            JwtError::Verify(error) | JwtError::DistributedClaims(ResolveError::Verify(error)) => {
+                error.is_failure()
+            }
+            JwtError::NotInitialized | JwtError::DistributedClaims(_) => true,
+            JwtError::User(_) => false,
+        }
+    }
+}
+
 impl JwtAuthenticator {
     /// Starts to fetch the issuer's keys. The issuer may respond later, because it may run in this cluster.
     pub(super) fn new(
@@ -123,16 +139,26 @@ impl JwtAuthenticator {
         Some(format!("oidc: authenticator for issuer {issuer} is not healthy: {failure}"))
     }
 
-    /// User of a token that names this issuer.
+    /// User of a token that names this issuer. `validity` gets what that depends on.
     ///
     /// Upstream: oidc.jwtAuthenticator.AuthenticateToken
-    pub(super) async fn authenticate(&self, jwt: &Jwt<'_>) -> Result<User, JwtError> {
+    pub(super) async fn authenticate(
+        &self,
+        jwt: &Jwt<'_>,
+        validity: &mut Validity,
+    ) -> Result<User, JwtError> {
         let verifier = self.verifier().ok_or(JwtError::NotInitialized)?;
         let now = self.sources.since_epoch();
+        validity.require_generation(&verifier.keys.generation);
         let mut claims = verifier.verify(jwt, now).await?.clone();
+        if let Some(expires) = expiry(jwt) {
+            validity.expire_at(expires);
+        }
 
-        if let Some(distributed) = &self.distributed_claims {
-            distributed.resolve(jwt.unverified_payload(), &mut claims, now).await?;
+        if let Some(distributed) = &self.distributed_claims
+            && distributed.resolve(jwt.unverified_payload(), &mut claims, now).await?
+        {
+            validity.end_at(end_after(DISTRIBUTED_CLAIM_TTL));
         }
 
         Ok(user(&self.issuer, &claims)?)
@@ -238,20 +264,20 @@ impl DistributedClaims {
         DistributedClaims { claim, verifiers, by_issuer: Mutex::default() }
     }
 
-    /// Adds the claim to `claims` if `payload`, from which they were read, says where it is.
+    /// Adds the claim to `claims` if `payload`, from which they were read, says where it is. Returns whether it has.
     ///
     /// Upstream: oidc.claimResolver.expand
-    async fn resolve(&self, payload: &Json, claims: &mut Value, now: Duration) -> Result<(), ResolveError> {
+    async fn resolve(&self, payload: &Json, claims: &mut Value, now: Duration) -> Result<bool, ResolveError> {
         if claims.get(&self.claim).is_some() {
-            return Ok(());
+            return Ok(false);
         }
-        let Some(source) = source(payload, &self.claim)? else { return Ok(()) };
+        let Some(source) = source(payload, &self.claim)? else { return Ok(false) };
 
         let value = self.fetch(source, now).await?;
         if let Some(claims) = claims.as_map_mut() {
             claims.insert(self.claim.as_str(), value);
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Value of the claim, from the verified token that `source` returns.

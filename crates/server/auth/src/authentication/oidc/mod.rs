@@ -24,6 +24,7 @@ pub use jwt_authenticator::IssuerError;
 use super::configuration::JwtIssuer;
 use super::jwt::Jwt;
 use super::{TokenAuthenticator, TokenError, TokenUser};
+use crate::validity::{Generation, Validity};
 use futures_util::future::{BoxFuture, join_all};
 use jwt_authenticator::JwtAuthenticator;
 use parking_lot::RwLock;
@@ -44,6 +45,7 @@ pub struct JwtAuthenticators(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     current: RwLock<Arc<Vec<JwtAuthenticator>>>,
+    generation: Generation,
     egress: EgressSelector,
     sources: Sources,
 }
@@ -61,7 +63,12 @@ impl JwtAuthenticators {
         let authenticators = create(issuers, &egress, sources)?;
         let current = RwLock::new(Arc::new(authenticators));
 
-        Ok(JwtAuthenticators(Arc::new(Shared { current, egress, sources })))
+        Ok(JwtAuthenticators(Arc::new(Shared {
+            current,
+            generation: Generation::default(),
+            egress,
+            sources,
+        })))
     }
 
     /// Replaces the issuers when all new ones have responded. Requests in flight keep the old ones.
@@ -80,10 +87,13 @@ impl JwtAuthenticators {
         }
 
         *self.0.current.write() = Arc::new(new);
+        self.0.generation.advance();
         Ok(())
     }
 
     async fn find(&self, token: &str) -> Result<Option<TokenUser>, TokenError> {
+        let mut validity = Validity::default();
+        validity.require_generation(&self.0.generation);
         let current = Arc::clone(&self.0.current.read());
         if current.is_empty() {
             return Ok(None);
@@ -96,8 +106,11 @@ impl JwtAuthenticators {
             return Ok(None);
         };
 
-        let user = authenticator.authenticate(&jwt).await.map_err(|error| TokenError(error.to_string()))?;
-        Ok(Some(TokenUser { user: user.into(), ..TokenUser::default() }))
+        match authenticator.authenticate(&jwt, &mut validity).await {
+            Ok(user) => Ok(Some(TokenUser { user: user.into(), validity, ..TokenUser::default() })),
+            Err(error) if error.is_failure() => Err(TokenError::failed(error.to_string())),
+            Err(error) => Err(TokenError::Invalid(error.to_string())),
+        }
     }
 }
 

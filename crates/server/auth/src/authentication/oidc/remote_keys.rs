@@ -2,6 +2,7 @@
 
 use super::client::{FetchError, ProviderClient};
 use crate::authentication::jwt::{Algorithm, Jwt, KeySet};
+use crate::validity::Generation;
 use parking_lot::Mutex;
 use pintle_meta::value::parse;
 use std::sync::Arc;
@@ -24,6 +25,8 @@ pub(super) struct RemoteKeys {
     client: ProviderClient,
     url: String,
     last: Mutex<LastFetch>,
+    /// Advances when the issuer has other keys.
+    pub(super) generation: Generation,
     refreshed: Mutex<Instant>,
     /// Locked during a request, so that there is only one.
     requests: tokio::sync::Mutex<Requests>,
@@ -64,6 +67,7 @@ impl RemoteKeys {
             client,
             url,
             last: Mutex::default(),
+            generation: Generation::default(),
             refreshed: Mutex::new(Instant::now()),
             requests: tokio::sync::Mutex::new(requests),
         }
@@ -110,18 +114,16 @@ impl RemoteKeys {
         let mut requests = self.requests.lock().await;
 
         let last = self.last_fetch();
+        let last_outcome = last.failure.map_or(Ok(()), Err);
         if last.count != seen {
-            return match last.failure {
-                Some(error) => Err(error),
-                None => Ok(()),
-            };
+            return last_outcome;
         }
 
         if requests.period_start.elapsed() >= PERIOD {
             *requests = Requests { period_start: Instant::now(), in_period: 0 };
         }
         if requests.in_period >= FETCHES_MAX {
-            return Ok(());
+            return last_outcome;
         }
 
         requests.in_period += 1;
@@ -135,7 +137,11 @@ impl RemoteKeys {
         let mut last = self.last.lock();
         last.count += 1;
         last.failure = fetched.as_ref().err().cloned();
-        last.keys = Arc::new(fetched?);
+        let keys = fetched?;
+        if *last.keys != keys {
+            last.keys = Arc::new(keys);
+            self.generation.advance();
+        }
         Ok(())
     }
 

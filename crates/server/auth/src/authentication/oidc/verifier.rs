@@ -50,6 +50,18 @@ pub(super) enum VerifyError {
     Signature(#[from] KeysError),
 }
 
+impl VerifyError {
+    /// Whether it is not known if the token is valid.
+    pub(super) fn is_failure(&self) -> bool {
+        matches!(self, VerifyError::Signature(KeysError::Fetch(_) | KeysError::Decode))
+    }
+}
+
+/// Unix time at which a verified token ends.
+pub(super) fn expiry(jwt: &Jwt<'_>) -> Option<i64> {
+    IdToken::read(jwt.unverified_payload()).ok()?.expires
+}
+
 impl Verifier {
     /// Claims of a token that is valid at `now`, the time since the Unix epoch. Checks the claims first, so
     /// that an invalid token does not cause a request for keys.

@@ -2,7 +2,7 @@
 
 use super::bound;
 use super::keys::VerificationKeys;
-use super::legacy::{self, LegacyTokenUses};
+use super::legacy::{self, LegacyTokenUses, Lookup};
 use super::objects::TokenObjects;
 use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt};
 use crate::authentication::token::{intersect_audiences, quoted};
@@ -80,22 +80,32 @@ impl ServiceAccountTokens {
         ServiceAccountTokens { issuers, keys, audiences, objects, kind: Kind::Bound, sources: Sources }
     }
 
-    async fn find(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
+    /// `is_use` is false for the token of an open watch.
+    async fn find(
+        &self,
+        token: &str,
+        audiences: &[String],
+        is_use: bool,
+    ) -> Result<Option<TokenUser>, TokenError> {
         let Some(jwt) = Jwt::parse(token) else { return Ok(None) };
         if !jwt.unverified_issuer().is_some_and(|issuer| self.accepts_issuer(issuer)) {
             return Ok(None);
         }
 
         let keys = self.keys.for_token(jwt.key_id()).await;
-        let claims = keys.verify(&jwt, &Algorithm::ALL).map_err(|invalid| TokenError(invalid.to_string()))?;
+        let claims =
+            keys.verify(&jwt, &Algorithm::ALL).map_err(|invalid| TokenError::Invalid(invalid.to_string()))?;
         if self.kind.has_duplicate_claims(jwt.unverified_payload()) {
-            return Err(TokenError("json: duplicate key in object".to_owned()));
+            return Err(TokenError::Invalid("json: duplicate key in object".to_owned()));
         }
 
-        let registered = Claims::read(claims).map_err(|invalid| TokenError(invalid.to_string()))?;
+        let registered = Claims::read(claims).map_err(|invalid| TokenError::Invalid(invalid.to_string()))?;
         // Unlike the first reading of the issuer, this one respects the case of the name.
         if !self.accepts_issuer(&registered.issuer) {
-            return Err(TokenError(format!("token issuer {} is invalid", go_quote(&registered.issuer))));
+            return Err(TokenError::Invalid(format!(
+                "token issuer {} is invalid",
+                go_quote(&registered.issuer)
+            )));
         }
 
         let shared = self.shared_audiences(&registered.audiences, audiences)?;
@@ -104,9 +114,15 @@ impl ServiceAccountTokens {
             Kind::Bound => bound::authenticate(&self.objects, &registered, claims, now).await?,
             Kind::Legacy(uses) => {
                 let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-                legacy::authenticate(&self.objects, uses.as_deref(), token, &registered, claims, now).await?
+                let lookup = match uses {
+                    None => Lookup::Skipped,
+                    Some(uses) if is_use => Lookup::Use(uses),
+                    Some(_) => Lookup::WithoutUse,
+                };
+                legacy::authenticate(&self.objects, lookup, token, &registered, claims, now).await?
             }
         };
+        self.keys.limit(&mut found.validity, Arc::clone(&keys));
 
         if registered.audiences.is_empty() {
             let annotation = ("authentication.k8s.io/legacy-token".to_owned(), registered.subject);
@@ -129,7 +145,7 @@ impl ServiceAccountTokens {
 
         let shared = intersect_audiences(&requested, &token);
         if shared.is_empty() && !self.audiences.is_empty() {
-            return Err(TokenError(format!(
+            return Err(TokenError::Invalid(format!(
                 "token audiences {} is invalid for the target audiences {}",
                 quoted(&token),
                 quoted(&requested)
@@ -149,7 +165,15 @@ impl TokenAuthenticator for ServiceAccountTokens {
         token: &'a str,
         audiences: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
-        Box::pin(self.find(token, audiences))
+        Box::pin(self.find(token, audiences, true))
+    }
+
+    fn recheck<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        Box::pin(self.find(token, audiences, false))
     }
 }
 

@@ -7,6 +7,7 @@ use super::objects::{self, Reference, TokenObjects};
 use super::{Extra, user};
 use crate::authentication::jwt::{self, Claims, InvalidClaim, TimeError, is_before};
 use crate::authentication::{TokenError, TokenUser};
+use crate::validity::Validity;
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value};
 use pintle_resources::{CachedResource, ObjectInUse};
@@ -18,6 +19,8 @@ use std::time::Duration;
 ///
 /// Upstream: jwt.DefaultLeeway
 const LEEWAY: Duration = Duration::from_secs(60);
+/// Message for a token whose Secret, Pod or Node is gone.
+const INVALIDATED: &str = "service account token has been invalidated";
 
 /// Claims of the tokens with which an API server authenticates to a webhook.
 const WEBHOOK_CLAIMS: [&str; 2] = ["validatingwebhookconfiguration", "mutatingwebhookconfiguration"];
@@ -56,19 +59,41 @@ pub(super) async fn authenticate(
     claims: &Value,
     now: Duration,
 ) -> Result<TokenUser, TokenError> {
-    let bound = BoundClaims::read(claims).map_err(|invalid| TokenError(invalid.to_string()))?;
+    let bound = BoundClaims::read(claims).map_err(|invalid| TokenError::Invalid(invalid.to_string()))?;
     check_times(registered, now)?;
 
     // The watch cache may be behind: it may lack a new object, or have one that was replaced.
     let in_use = bound.in_use(objects);
-    let cached = bound.find(objects, Freshness::Any).await;
-    if let Ok(user) = cached.and_then(|found| bound.user(registered, &found, now)) {
-        return Ok(TokenUser { objects: in_use, ..user });
+    let unchanged = bound.while_unchanged(objects);
+    if let Ok(found) = bound.find(objects, Freshness::Any).await
+        && let Ok(user) = bound.user(registered, &found, now)
+    {
+        return Ok(TokenUser {
+            objects: in_use,
+            validity: until_expiry(unchanged, registered, &found),
+            ..user
+        });
     }
 
     let found = bound.find(objects, Freshness::Latest).await?;
     let user = bound.user(registered, &found, now)?;
-    Ok(TokenUser { objects: bound.in_use(objects), ..user })
+    Ok(TokenUser {
+        objects: bound.in_use(objects),
+        validity: until_expiry(unchanged, registered, &found),
+        ..user
+    })
+}
+
+/// Ends `validity` [`LEEWAY`] after the expiry of the token, or after the deletionTimestamp of one of its objects.
+fn until_expiry(mut validity: Validity, registered: &Claims, found: &FoundObjects) -> Validity {
+    let FoundObjects { service_account, secret, pod, node } = found;
+    let objects = [service_account].into_iter().chain(secret).chain(pod).chain(node);
+    let deleted = objects.filter_map(|object| Time::parse(object.deletion_timestamp()?).ok());
+
+    for end in deleted.map(|time| time.unix()).chain(registered.expires) {
+        validity.expire_at(end.saturating_add_unsigned(LEEWAY.as_secs()));
+    }
+    validity
 }
 
 fn check_times(registered: &Claims, now: Duration) -> Result<(), TokenError> {
@@ -78,7 +103,7 @@ fn check_times(registered: &Claims, now: Duration) -> Result<(), TokenError> {
             TimeError::NotValidYet => "service account token is not valid yet",
             TimeError::IssuedInTheFuture => "service account token is issued in the future",
         };
-        TokenError(text.to_owned())
+        TokenError::Invalid(text.to_owned())
     })
 }
 
@@ -100,31 +125,43 @@ impl BoundClaims {
         let namespace = self.namespace.as_str();
         let account = &self.service_account;
         let get = async |resource, reference: Option<&Reference>| match reference {
-            Some(reference) => objects::get(resource, namespace, &reference.name, freshness).await,
-            None => None,
+            Some(reference) => {
+                objects::get(resource, namespace, &reference.name, freshness, INVALIDATED).await
+            }
+            None => Ok(None),
         };
 
         Ok(FoundObjects {
             service_account: objects.service_account(namespace, &account.name, freshness).await?,
-            secret: get(&objects.secrets, self.secret.as_ref()).await,
-            pod: get(&objects.pods, self.pod.as_ref()).await,
-            node: get(&objects.nodes, self.bound_node()).await,
+            secret: get(&objects.secrets, self.secret.as_ref()).await?,
+            pod: get(&objects.pods, self.pod.as_ref()).await?,
+            node: get(&objects.nodes, self.bound_node()).await?,
         })
     }
 
-    /// The objects that [`find`](Self::find) gets, as far as the watch cache has them.
-    fn in_use(&self, objects: &TokenObjects) -> Vec<ObjectInUse> {
-        let get = |resource: &CachedResource, reference: Option<&Reference>| {
-            reference.and_then(|reference| resource.in_use(&self.namespace, &reference.name))
-        };
-
-        let found = [
-            get(&objects.service_accounts, Some(&self.service_account)),
-            get(&objects.secrets, self.secret.as_ref()),
-            get(&objects.pods, self.pod.as_ref()),
-            get(&objects.nodes, self.bound_node()),
+    /// Resources and names of the objects that [`find`](Self::find) gets.
+    fn named<'a>(&'a self, objects: &'a TokenObjects) -> impl Iterator<Item = (&'a CachedResource, &'a str)> {
+        let references = [
+            (&objects.service_accounts, Some(&self.service_account)),
+            (&objects.secrets, self.secret.as_ref()),
+            (&objects.pods, self.pod.as_ref()),
+            (&objects.nodes, self.bound_node()),
         ];
-        found.into_iter().flatten().collect()
+        references.into_iter().filter_map(|(resource, reference)| Some((resource, reference?.name.as_str())))
+    }
+
+    /// Those objects, as far as the watch cache has them.
+    fn in_use(&self, objects: &TokenObjects) -> Vec<ObjectInUse> {
+        self.named(objects).filter_map(|(resource, name)| resource.in_use(&self.namespace, name)).collect()
+    }
+
+    /// Validity that ends when one of those objects changes.
+    fn while_unchanged(&self, objects: &TokenObjects) -> Validity {
+        let mut validity = Validity::default();
+        for (resource, name) in self.named(objects) {
+            validity.require_object(resource, &self.namespace, name);
+        }
+        validity
     }
 
     /// Node to which the token is bound. A token of a pod names its node, too, but does not end with it.
@@ -144,11 +181,13 @@ impl BoundClaims {
         if found.service_account.uid() != account.uid {
             let uid = found.service_account.uid();
             let claim = &account.uid;
-            return Err(TokenError(format!("service account UID ({uid}) does not match claim ({claim})")));
+            return Err(TokenError::Invalid(format!(
+                "service account UID ({uid}) does not match claim ({claim})"
+            )));
         }
         if is_deleted(&found.service_account, now) {
             let name = &account.name;
-            return Err(TokenError(format!("service account {namespace}/{name} has been deleted")));
+            return Err(TokenError::Invalid(format!("service account {namespace}/{name} has been deleted")));
         }
 
         check_reference("secret", self.secret.as_ref(), found.secret.as_deref(), now)?;
@@ -158,7 +197,7 @@ impl BoundClaims {
         if self.is_of_webhook {
             let text = "feature gate \"APIServerWebhookAuthenticationToken\" is disabled, but token is \
                         webhook bound";
-            return Err(TokenError(text.to_owned()));
+            return Err(TokenError::Invalid(text.to_owned()));
         }
 
         let pod = self.pod.as_ref();
@@ -217,12 +256,12 @@ fn check_reference(
 ) -> Result<(), TokenError> {
     let Some(reference) = reference else { return Ok(()) };
 
-    let invalidated = || TokenError("service account token has been invalidated".to_owned());
+    let invalidated = || TokenError::Invalid(INVALIDATED.to_owned());
     let found = found.ok_or_else(invalidated)?;
     if found.uid() != reference.uid {
         let uid = found.uid();
         let claim = &reference.uid;
-        return Err(TokenError(format!(
+        return Err(TokenError::Invalid(format!(
             "{kind} UID ({uid}) does not match service account {kind} ref claim ({claim})"
         )));
     }
@@ -257,7 +296,7 @@ mod tests {
     fn user(claims: &str, found: &FoundObjects) -> Result<TokenUser, String> {
         let claims = BoundClaims::read(&object(claims)).unwrap();
         let registered = Claims { id: "t".to_owned(), subject: "s".to_owned(), ..Claims::default() };
-        claims.user(&registered, found, NOW).map_err(|error| error.0)
+        claims.user(&registered, found, NOW).map_err(|error| error.to_string())
     }
 
     const POD: &str = r#"{"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"sa","uid":"1"},

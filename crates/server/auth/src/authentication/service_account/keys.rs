@@ -2,6 +2,7 @@
 
 use super::external_signer::ExternalSigner;
 use crate::authentication::jwt::{KeySet, PublicKey, SigningKey, keys_from_pem};
+use crate::validity::Validity;
 use pintle_config::ServiceAccountConfig;
 use pintle_x509::{PrivateKey, pem};
 use std::path::{Path, PathBuf};
@@ -125,6 +126,14 @@ impl VerificationKeys {
                 Some(keys) => Arc::clone(&keys.all),
                 None => Arc::default(),
             },
+        }
+    }
+
+    /// Ends `validity` when the keys are no longer `used`.
+    pub(super) fn limit(&self, validity: &mut Validity, used: Arc<KeySet>) {
+        if let VerificationKeys::External(signer) = self {
+            let signer = Arc::clone(signer);
+            validity.require(move || signer.keys().is_some_and(|keys| keys.all == used));
         }
     }
 

@@ -21,6 +21,18 @@ use tokio::sync::Notify;
 pub(super) const ISSUER: &str = "kubernetes/serviceaccount";
 /// Label with which the controller manager disables a token that was not used for a long time.
 const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
+/// Message for a token whose Secret is gone.
+const INVALIDATED: &str = "Token has been invalidated";
+
+/// Whether a token has to exist in its Secret.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Lookup<'a> {
+    Skipped,
+    /// For an open watch.
+    WithoutUse,
+    /// The Secret gets the date of this use.
+    Use(&'a LegacyTokenUses),
+}
 
 /// Private claims of a legacy token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,14 +50,13 @@ struct FoundObjects {
     secret: Arc<Value>,
 }
 
-/// User of a legacy token whose signature and issuer are valid. With `lookup`, the token must exist in its
-/// Secret. `now` is in Unix time.
+/// User of a legacy token whose signature and issuer are valid. `now` is in Unix time.
 ///
 /// # Errors
 /// [`TokenError`].
 pub(super) async fn authenticate(
     objects: &TokenObjects,
-    lookup: Option<&LegacyTokenUses>,
+    lookup: Lookup<'_>,
     token: &str,
     registered: &Claims,
     claims: &Value,
@@ -54,16 +65,26 @@ pub(super) async fn authenticate(
     let legacy = LegacyClaims::read(&registered.subject, claims)?;
     let user = user(legacy.namespace, legacy.service_account, legacy.uid, &Extra::default());
     let mut authenticated = TokenUser { user: user.into(), ..TokenUser::default() };
-    let Some(uses) = lookup else { return Ok(authenticated) };
+    if matches!(lookup, Lookup::Skipped) {
+        return Ok(authenticated);
+    }
 
     authenticated.objects = legacy.in_use(objects);
+    authenticated.validity.require_object(
+        &objects.service_accounts,
+        legacy.namespace,
+        legacy.service_account,
+    );
+    authenticated.validity.require_object(&objects.secrets, legacy.namespace, legacy.secret);
     // The watch cache may be behind.
     let found = match legacy.find(objects, token, Freshness::Any).await {
         Ok(found) => found,
         Err(_) => legacy.find(objects, token, Freshness::Latest).await?,
     };
 
-    uses.add(&found.secret, now);
+    if let Lookup::Use(uses) = lookup {
+        uses.add(&found.secret, now);
+    }
     legacy.check_not_disabled(&found.secret)?;
     note_origin(&mut authenticated, &found);
     Ok(authenticated)
@@ -87,12 +108,12 @@ impl LegacyClaims<'_> {
             ("serviceAccountUID", legacy.uid),
         ] {
             if value.is_empty() {
-                return Err(TokenError(format!("{name} claim is missing")));
+                return Err(TokenError::Invalid(format!("{name} claim is missing")));
             }
         }
 
         if split_user_name(subject) != Some((legacy.namespace, legacy.service_account)) {
-            return Err(TokenError("sub claim is invalid".to_owned()));
+            return Err(TokenError::Invalid("sub claim is invalid".to_owned()));
         }
         Ok(legacy)
     }
@@ -110,7 +131,8 @@ impl LegacyClaims<'_> {
         token: &str,
         freshness: Freshness,
     ) -> Result<FoundObjects, TokenError> {
-        let secret = objects::get(&objects.secrets, self.namespace, self.secret, freshness).await;
+        let secret =
+            objects::get(&objects.secrets, self.namespace, self.secret, freshness, INVALIDATED).await?;
         let secret = check_secret(secret, token)?;
 
         let account = objects.service_account(self.namespace, self.service_account, freshness).await?;
@@ -122,11 +144,13 @@ impl LegacyClaims<'_> {
     fn check_service_account(&self, account: &Value) -> Result<(), TokenError> {
         let LegacyClaims { namespace, service_account: name, uid: claim, .. } = *self;
         if account.deletion_timestamp().is_some() {
-            return Err(TokenError(format!("ServiceAccount {namespace}/{name} has been deleted")));
+            return Err(TokenError::Invalid(format!("ServiceAccount {namespace}/{name} has been deleted")));
         }
         if account.uid() != claim {
             let uid = account.uid();
-            return Err(TokenError(format!("ServiceAccount UID ({uid}) does not match claim ({claim})")));
+            return Err(TokenError::Invalid(format!(
+                "ServiceAccount UID ({uid}) does not match claim ({claim})"
+            )));
         }
         Ok(())
     }
@@ -138,7 +162,7 @@ impl LegacyClaims<'_> {
         }
 
         let LegacyClaims { namespace, secret: name, service_account: account, .. } = *self;
-        Err(TokenError(format!(
+        Err(TokenError::Invalid(format!(
             "the token in secret {namespace}/{name} for service account {namespace}/{account} has been marked \
              invalid. Use tokens from the TokenRequest API or manually created secret-based tokens, or remove the \
              '{INVALID_SINCE}' label from the secret to temporarily allow use of this token"
@@ -148,12 +172,12 @@ impl LegacyClaims<'_> {
 
 /// Checks that the Secret has exactly this token. Its deletionTimestamp ends the token at once.
 fn check_secret(secret: Option<Arc<Value>>, token: &str) -> Result<Arc<Value>, TokenError> {
-    let invalidated = || TokenError("Token has been invalidated".to_owned());
+    let invalidated = || TokenError::Invalid(INVALIDATED.to_owned());
     let secret = secret.filter(|secret| secret.deletion_timestamp().is_none()).ok_or_else(invalidated)?;
 
     let stored = base64::decode(secret.text_at(&["data", "token"]).as_bytes()).unwrap_or_default();
     if verify_slices_are_equal(&stored, token.as_bytes()).is_err() {
-        return Err(TokenError("Token does not match server's copy".to_owned()));
+        return Err(TokenError::Invalid("Token does not match server's copy".to_owned()));
     }
     Ok(secret)
 }
@@ -283,8 +307,9 @@ mod tests {
 
     #[test]
     fn all_claims_are_required_and_agree() {
-        let read =
-            |subject: &str, claims: &Value| LegacyClaims::read(subject, claims).map(drop).map_err(|e| e.0);
+        let read = |subject: &str, claims: &Value| {
+            LegacyClaims::read(subject, claims).map(drop).map_err(|e| e.to_string())
+        };
 
         let subject = "system:serviceaccount:ns:sa";
         assert_eq!(read(subject, &claims()), Ok(()));
@@ -308,7 +333,9 @@ mod tests {
 
     #[test]
     fn token_must_be_the_one_in_its_secret() {
-        let check = |secret: Option<&str>| check_secret(secret.map(object), "abc").map(drop).map_err(|e| e.0);
+        let check = |secret: Option<&str>| {
+            check_secret(secret.map(object), "abc").map(drop).map_err(|e| e.to_string())
+        };
         assert_eq!(check(Some(r#"{"data":{"token":"YWJj"}}"#)), Ok(()));
 
         let invalidated = Err("Token has been invalidated".to_owned());
@@ -325,7 +352,8 @@ mod tests {
     fn deleted_service_account_ends_the_token_at_once() {
         let claims = claims();
         let legacy = LegacyClaims::read("system:serviceaccount:ns:sa", &claims).unwrap();
-        let check = |account: &str| legacy.check_service_account(&object(account)).map_err(|error| error.0);
+        let check =
+            |account: &str| legacy.check_service_account(&object(account)).map_err(|error| error.to_string());
 
         assert_eq!(check(r#"{"metadata":{"uid":"1"}}"#), Ok(()));
         let text = "ServiceAccount UID (2) does not match claim (1)";
@@ -335,7 +363,7 @@ mod tests {
         assert_eq!(check(deleted), Err("ServiceAccount ns/sa has been deleted".to_owned()));
 
         let label = r#"{"metadata":{"labels":{"kubernetes.io/legacy-token-invalid-since":"2026-01-01"}}}"#;
-        let text = legacy.check_not_disabled(&object(label)).unwrap_err().0;
+        let text = legacy.check_not_disabled(&object(label)).unwrap_err().to_string();
         assert!(
             text.starts_with(
                 "the token in secret ns/s for service account ns/sa has been marked invalid. Use"

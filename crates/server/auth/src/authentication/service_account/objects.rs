@@ -44,29 +44,34 @@ impl TokenObjects {
         name: &str,
         freshness: Freshness,
     ) -> Result<Arc<Value>, TokenError> {
-        let status = match self.service_accounts.get(namespace, name, freshness).await {
-            Ok(Some(account)) => return Ok(account),
-            Ok(None) => Status::not_found(&GroupResource::new("", "serviceaccounts"), name),
-            Err(status) => status,
-        };
-        Err(TokenError(status.message))
+        match self.service_accounts.get(namespace, name, freshness).await {
+            Ok(Some(account)) => Ok(account),
+            Ok(None) => {
+                let status = Status::not_found(&GroupResource::new("", "serviceaccounts"), name);
+                Err(TokenError::Invalid(status.message))
+            }
+            Err(status) => Err(TokenError::failed(status.message)),
+        }
     }
 }
 
-/// An object, or `None` if it does not exist or can't be read. The reason is logged, because the error for
-/// clients does not have it.
+/// An object, or `None` if it does not exist.
+///
+/// # Errors
+/// If it can't be read. As in kube-apiserver, the message is `invalidated` as for a missing object, so the reason is logged.
 pub(super) async fn get(
     resource: &CachedResource,
     namespace: &str,
     name: &str,
     freshness: Freshness,
-) -> Option<Arc<Value>> {
+    invalidated: &str,
+) -> Result<Option<Arc<Value>>, TokenError> {
     match resource.get(namespace, name, freshness).await {
-        Ok(object) => object,
+        Ok(object) => Ok(object),
         Err(status) => {
             let kind = &resource.resource().names.plural;
             tracing::debug!(%kind, namespace, name, %status, "object of a service account token can't be read");
-            None
+            Err(TokenError::failed(invalidated))
         }
     }
 }

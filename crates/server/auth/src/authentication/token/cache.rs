@@ -92,7 +92,7 @@ impl TokenCache {
 async fn with_timeout(lookup: Lookup) -> Outcome {
     match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
         Ok(outcome) => outcome,
-        Err(_) => Err(TokenError("context deadline exceeded".to_owned())),
+        Err(_) => Err(TokenError::failed("context deadline exceeded")),
     }
 }
 
@@ -208,7 +208,7 @@ mod tests {
     async fn lookup_has_a_time_limit() {
         let cache = TokenCache::new(&Caches::default());
         let outcome = cache.get_or(cache.key("a", &[]), || std::future::pending().boxed()).await;
-        assert_eq!(outcome, Err(TokenError("context deadline exceeded".to_owned())));
+        assert_eq!(outcome, Err(TokenError::failed("context deadline exceeded")));
     }
 
     #[tokio::test(start_paused = true)]

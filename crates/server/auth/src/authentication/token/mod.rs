@@ -6,6 +6,7 @@ mod cache;
 
 pub(super) use cache::{CacheKey, CacheSecret};
 
+use crate::validity::Validity;
 use cache::{Outcome, TokenCache};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -16,8 +17,9 @@ use pintle_meta::field::go_quote;
 use pintle_resources::ObjectInUse;
 use pintle_watchcache::Caches;
 use std::collections::HashSet;
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The `requested` audiences that are among the `valid` ones, in order. A client can make both lists long.
 ///
@@ -45,6 +47,16 @@ pub trait TokenAuthenticator: Debug + Send + Sync {
         audiences: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>>;
 
+    /// Like [`authenticate`](Self::authenticate), for the token of an open watch, which it has accepted before. That is no
+    /// use of the token.
+    fn recheck<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        self.authenticate(token, audiences)
+    }
+
     /// Kind of its tokens, for traces.
     fn name(&self) -> &'static str {
         "bearer token"
@@ -66,19 +78,36 @@ pub struct TokenUser {
     pub warnings: Vec<String>,
     /// Objects with which the token ends. They are checked again each time it is used.
     pub objects: Vec<ObjectInUse>,
+    /// When the token of an open watch has to be checked again. The default is never.
+    pub validity: Validity,
     /// [Name](TokenAuthenticator::name) of the authenticator that accepted the token.
     pub authenticator: &'static str,
 }
 
-/// Invalid token. Logged, and reported by a TokenReview. Never contains the token.
+/// Token that is not accepted. Logged, and reported by a TokenReview. Never contains the token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct TokenError(pub String);
+pub enum TokenError {
+    /// The token is invalid.
+    #[error("{0}")]
+    Invalid(String),
+    /// It is not known whether the token is valid. A request is rejected all the same, but an open watch goes on.
+    #[error("{message}")]
+    Failed {
+        /// What has failed.
+        message: String,
+        /// How long an open watch waits before it asks again.
+        retry_after: Duration,
+    },
+}
 
 impl TokenError {
     /// Error for a token that no authenticator knows.
     pub fn unknown() -> TokenError {
-        TokenError("invalid bearer token".to_owned())
+        TokenError::Invalid("invalid bearer token".to_owned())
+    }
+
+    pub(super) fn failed(message: impl Into<String>) -> TokenError {
+        TokenError::Failed { message: message.into(), retry_after: Duration::ZERO }
     }
 }
 
@@ -142,6 +171,17 @@ impl Tokens {
         self.user_of(key, token, &self.audiences).await
     }
 
+    /// Keeps a token that [`authenticate`](Self::authenticate) has accepted as `found`.
+    pub(super) fn keep(&self, token: &str, found: &Arc<TokenUser>) -> AcceptedToken {
+        AcceptedToken {
+            key: self.cache.key(token, &self.audiences),
+            found: Arc::clone(found),
+            token: token.into(),
+            authenticators: Arc::clone(&self.authenticators),
+            audiences: self.audiences.clone(),
+        }
+    }
+
     async fn user_of(&self, key: CacheKey, token: &str, audiences: &[String]) -> Outcome {
         let lookup = || {
             let authenticators = Arc::clone(&self.authenticators);
@@ -154,6 +194,48 @@ impl Tokens {
     }
 }
 
+/// Token of a watch, with what it takes to check it again.
+pub(crate) struct AcceptedToken {
+    pub(super) key: CacheKey,
+    pub(super) found: Arc<TokenUser>,
+    token: Box<str>,
+    authenticators: Arc<[Box<dyn TokenAuthenticator>]>,
+    audiences: Vec<String>,
+}
+
+impl AcceptedToken {
+    pub(super) fn token(&self) -> &str {
+        &self.token
+    }
+
+    /// Asks the authenticators of its kind. The cache is neither read, which would delay the end of a watch, nor written,
+    /// which would hide the next use of the token from them.
+    pub(super) async fn recheck(&self) -> Result<TokenUser, TokenError> {
+        for authenticator in self.authenticators.iter() {
+            if authenticator.name() == self.found.authenticator
+                && let Some(found) = authenticator.recheck(&self.token, &self.audiences).await?
+            {
+                return Ok(found.accepted_by(authenticator.name()));
+            }
+        }
+        Err(TokenError::unknown())
+    }
+}
+
+/// Prints nothing of the token.
+impl Debug for AcceptedToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AcceptedToken").finish_non_exhaustive()
+    }
+}
+
+impl TokenUser {
+    fn accepted_by(self, authenticator: &'static str) -> TokenUser {
+        let user = Arc::new(Arc::unwrap_or_clone(self.user).with_authenticated_group());
+        TokenUser { user, authenticator, ..self }
+    }
+}
+
 /// The first user that an authenticator finds.
 ///
 /// Upstream: union.AuthenticateToken
@@ -163,19 +245,16 @@ async fn find(
     audiences: &[String],
 ) -> Result<Arc<TokenUser>, TokenError> {
     // kube-apiserver asks for its own loopback token first, which returns this error.
-    let mut errors = vec![TokenError::unknown().0];
+    let mut errors = vec![TokenError::unknown().to_string()];
     for authenticator in authenticators {
         match authenticator.authenticate(token, audiences).await {
-            Ok(Some(found)) => {
-                let user = Arc::new(Arc::unwrap_or_clone(found.user).with_authenticated_group());
-                return Ok(Arc::new(TokenUser { user, authenticator: authenticator.name(), ..found }));
-            }
+            Ok(Some(found)) => return Ok(Arc::new(found.accepted_by(authenticator.name()))),
             Ok(None) => {}
-            Err(error) => errors.push(error.0),
+            Err(error) => errors.push(error.to_string()),
         }
     }
 
-    Err(TokenError(pintle_meta::field::aggregate(errors)))
+    Err(TokenError::Invalid(pintle_meta::field::aggregate(errors)))
 }
 
 /// Authenticator whose tokens have no audiences. They are valid for those of this API server.
@@ -198,6 +277,15 @@ impl<A: TokenAuthenticator> AudienceAgnostic<A> {
 impl<A: TokenAuthenticator> TokenAuthenticator for AudienceAgnostic<A> {
     fn name(&self) -> &'static str {
         self.authenticator.name()
+    }
+
+    /// The audiences of a watch don't change.
+    fn recheck<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        self.authenticator.recheck(token, audiences)
     }
 
     fn authenticate<'a>(
@@ -237,7 +325,7 @@ mod tests {
             let outcome = if token == self.valid {
                 Ok(Some(TokenUser::default()))
             } else if token == self.invalid {
-                Err(TokenError(format!("{} is bad", self.invalid)))
+                Err(TokenError::Invalid(format!("{} is bad", self.invalid)))
             } else {
                 Ok(None)
             };
@@ -254,7 +342,7 @@ mod tests {
         assert!(tokens.authenticate("a").await.is_ok());
         assert!(tokens.authenticate("b").await.is_ok());
 
-        let error = |text: &str| Err(TokenError(text.to_owned()));
+        let error = |text: &str| Err(TokenError::Invalid(text.to_owned()));
         assert_eq!(tokens.authenticate("c").await, error("[invalid bearer token, c is bad]"));
         assert_eq!(tokens.authenticate("d").await, error("invalid bearer token"));
         assert_eq!(Tokens::default().authenticate("a").await, error("invalid bearer token"));

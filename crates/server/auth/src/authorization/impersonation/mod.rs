@@ -16,6 +16,8 @@ pub use mode::associated_node;
 use super::{Attributes, Authorization};
 use crate::authentication::Authenticated;
 use crate::authentication::trace::describe_user;
+use crate::validity::DecisionInputs;
+use crate::watches::Grant;
 use futures_util::future::BoxFuture;
 use http::{HeaderMap, HeaderValue};
 use mode::{MODES, Mode};
@@ -34,13 +36,39 @@ const CLIENTS_MAX: usize = 10_000;
 
 /// Request with the user as whom it acts. Only [`impersonate`] creates it.
 #[derive(Debug)]
-#[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
 pub struct Acting {
     /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User as whom the request acts.
     pub user: Arc<User>,
+    /// `None` unless the request is a watch.
+    pub(crate) watch: Option<Box<Grant>>,
     _proof: (),
+}
+
+/// The user as whom a client acts, and how it may do so.
+#[derive(Debug)]
+pub(crate) struct Impersonation {
+    /// The user as the headers name it.
+    pub(crate) wanted: User,
+    /// The modes to try, in their order.
+    modes: Vec<Mode>,
+}
+
+impl Impersonation {
+    /// The user as whom the client of an open watch may act now. `request` has that client.
+    pub(crate) async fn recheck(
+        &self,
+        authorization: &Authorization,
+        request: &Attributes<'_>,
+    ) -> Option<User> {
+        for mode in &self.modes {
+            if let Ok(Some(user)) = mode.impersonate(authorization, request, &self.wanted).await {
+                return Some(user);
+            }
+        }
+        None
+    }
 }
 
 /// Mode that each client used last. It is tried first.
@@ -91,17 +119,23 @@ pub async fn impersonate(
     gates: FeatureGates,
     request: Authenticated,
 ) -> Result<Acting, Status> {
-    let Authenticated { received, user: client, .. } = request;
+    let Authenticated { received, user: client, mut watch, .. } = request;
     let Some(wanted) = wanted_user(&received.head.headers)? else {
-        return Ok(Acting { received, user: client, _proof: () });
+        return Ok(Acting { received, user: client, watch, _proof: () });
     };
 
+    let inputs = watch.as_ref().map(|watch| &watch.inputs);
     // Boxed, so that other requests don't reserve memory for it.
-    let user = Box::pin(try_modes(authorization, last_modes, gates, &received, &client, wanted)).await?;
-    Ok(Acting { received, user: Arc::new(user), _proof: () })
+    let trying = Box::pin(try_modes(authorization, last_modes, gates, &received, &client, wanted, inputs));
+    let (user, impersonation) = trying.await?;
+
+    if let Some(watch) = &mut watch {
+        watch.impersonation = Some(Arc::new(impersonation));
+    }
+    Ok(Acting { received, user: Arc::new(user), watch, _proof: () })
 }
 
-/// The user by the first mode that lets `client` act as `wanted`.
+/// The user by the first mode that lets `client` act as `wanted`. That mode is the first of the result.
 async fn try_modes(
     authorization: &Authorization,
     last_modes: &LastModes,
@@ -109,10 +143,14 @@ async fn try_modes(
     received: &Received,
     client: &User,
     wanted: User,
-) -> Result<User, Status> {
-    let attributes = Attributes::of_request(client, &received.info);
+    inputs: Option<&DecisionInputs>,
+) -> Result<(User, Impersonation), Status> {
+    let attributes = Attributes { inputs, ..Attributes::of_request(client, &received.info) };
+    let mut modes = modes(last_modes, client, gates);
     let mut first_rejection = None;
-    for mode in modes(last_modes, client, gates) {
+
+    for position in 0..modes.len() {
+        let mode = modes[position];
         match mode.impersonate(authorization, &attributes, &wanted).await {
             Ok(Some(user)) => {
                 last_modes.set(client, mode);
@@ -121,7 +159,8 @@ async fn try_modes(
                 if let Some(audit) = &received.audit {
                     audit.record_impersonation(&user, mode.constraint());
                 }
-                return Ok(user);
+                modes[..=position].rotate_right(1);
+                return Ok((user, Impersonation { wanted, modes }));
             }
             Ok(None) => {}
             Err(status) if first_rejection.is_none() => first_rejection = Some(status),

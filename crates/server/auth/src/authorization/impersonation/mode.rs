@@ -4,6 +4,7 @@
 //! Upstream: impersonation.allImpersonationModes, impersonation.impersonationModeState
 
 use crate::authorization::{Attributes, Authorization};
+use crate::validity::DecisionInputs;
 use pintle_identity::{
     ANONYMOUS, AUTHENTICATED, Constraint, Impersonator, MASTERS, NODE_PREFIX, NODES, UNAUTHENTICATED, User,
     service_account,
@@ -63,6 +64,7 @@ impl Mode {
 
         let rights = Rights {
             authorization,
+            inputs: request.inputs,
             client: &client,
             verb: self.verb(),
             is_constrained: self != Mode::Legacy,
@@ -152,6 +154,7 @@ const WILDCARD_CHECK_MIN: usize = 4;
 /// Rights of a client to act as others.
 struct Rights<'a> {
     authorization: &'a Authorization,
+    inputs: Option<&'a DecisionInputs>,
     client: &'a User,
     verb: &'a str,
     /// Whether values are rejected that the legacy mode allows.
@@ -267,7 +270,11 @@ impl Rights<'_> {
     }
 
     fn attributes<'a>(&'a self, group: &'a str, resource: &'a str) -> Attributes<'a> {
-        Attributes { version: "v1", ..Attributes::of_resource(self.client, self.verb, group, resource) }
+        Attributes {
+            version: "v1",
+            inputs: self.inputs,
+            ..Attributes::of_resource(self.client, self.verb, group, resource)
+        }
     }
 
     async fn check(&self, attributes: &Attributes<'_>) -> Result<(), Status> {

@@ -179,7 +179,9 @@ impl NodeAuthorizer {
         }
 
         // Boxed, so that renewals of Leases and updates of a status don't reserve memory for it.
-        if Box::pin(self.objects.is_related(node, kind, request.namespace, request.name)).await? {
+        if Box::pin(self.objects.is_related(node, kind, request.namespace, request.name, request.inputs))
+            .await?
+        {
             return allow();
         }
         unrelated(node)

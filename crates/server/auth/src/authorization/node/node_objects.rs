@@ -1,5 +1,6 @@
 //! Objects of a node in the watch cache, and the objects that a pod gives its node access to.
 
+use crate::validity::DecisionInputs;
 use futures_util::future::join_all;
 use pintle_catalog::references::{
     POD_REFERENCES, persistent_volume_secrets, pod_config_maps, pod_secrets, pod_service_account,
@@ -82,7 +83,8 @@ impl NodeObjects {
         }
     }
 
-    /// Whether an object belongs to a node, or is referenced by one of its pods.
+    /// Whether an object belongs to a node, or is referenced by one of its pods. `inputs` gets the objects that relate a
+    /// Pod, Secret or ConfigMap. A kubelet can watch no other kind by such a relation.
     ///
     /// Upstream: node.NodeAuthorizer.hasPathFrom
     pub(super) async fn is_related(
@@ -91,6 +93,7 @@ impl NodeObjects {
         kind: ObjectKind,
         namespace: &str,
         name: &str,
+        inputs: Option<&DecisionInputs>,
     ) -> Result<bool, Status> {
         let is_cluster_scoped =
             matches!(kind, ObjectKind::Volume | ObjectKind::VolumeAttachment | ObjectKind::ResourceSlice);
@@ -99,26 +102,33 @@ impl NodeObjects {
         }
 
         match kind {
-            ObjectKind::Pod => self.is_pod_of_node(namespace, name, node).await,
+            ObjectKind::Pod => self.is_pod_of_node(namespace, name, node, inputs).await,
             ObjectKind::VolumeAttachment => is_of_node(&self.attachments, "", name, node).await,
             ObjectKind::ResourceSlice => is_of_node(&self.slices, "", name, node).await,
             ObjectKind::PodCertificateRequest => {
                 is_of_node(&self.certificate_requests, namespace, name, node).await
             }
             ObjectKind::Volume => self.is_volume_of_node(name, node).await,
-            ObjectKind::Secret => self.is_secret_of_node(namespace, name, node).await,
+            ObjectKind::Secret => self.is_secret_of_node(namespace, name, node, inputs).await,
             ObjectKind::ConfigMap
             | ObjectKind::ServiceAccount
             | ObjectKind::Claim
-            | ObjectKind::ResourceClaim => self.is_referenced(node, kind, namespace, name).await,
+            | ObjectKind::ResourceClaim => self.is_referenced(node, kind, namespace, name, inputs).await,
         }
     }
 
-    async fn is_pod_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
+    async fn is_pod_of_node(
+        &self,
+        namespace: &str,
+        name: &str,
+        node: &str,
+        inputs: Option<&DecisionInputs>,
+    ) -> Result<bool, Status> {
         let key = self.pods.key(namespace, name);
         let found = self.pods.view().get(&key, Freshness::Any).await.map_err(cache_status)?;
 
         let Some(pod) = found.entry else { return Ok(false) };
+        add_input(inputs, &self.pods, &pod);
         Ok(self.node_name.value(&pod).is_ok_and(|name| name == node))
     }
 
@@ -126,12 +136,18 @@ impl NodeObjects {
         let Some(volume) = self.volumes.get("", name, Freshness::Any).await? else { return Ok(false) };
 
         let (namespace, claim) = claim_of(&volume);
-        self.is_referenced(node, ObjectKind::Claim, namespace, claim).await
+        self.is_referenced(node, ObjectKind::Claim, namespace, claim, None).await
     }
 
-    async fn is_secret_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
-        let is_referenced = self.is_referenced(node, ObjectKind::Secret, namespace, name).await;
-        if is_referenced == Ok(true) || self.is_secret_of_volume(node, namespace, name).await? {
+    async fn is_secret_of_node(
+        &self,
+        namespace: &str,
+        name: &str,
+        node: &str,
+        inputs: Option<&DecisionInputs>,
+    ) -> Result<bool, Status> {
+        let is_referenced = self.is_referenced(node, ObjectKind::Secret, namespace, name, inputs).await;
+        if is_referenced == Ok(true) || self.is_secret_of_volume(node, namespace, name, inputs).await? {
             return Ok(true);
         }
         is_referenced
@@ -152,11 +168,15 @@ impl NodeObjects {
         kind: ObjectKind,
         namespace: &str,
         name: &str,
+        inputs: Option<&DecisionInputs>,
     ) -> Result<bool, Status> {
         let mut without_access = Ok(false);
         for entry in self.pods_of(node, Some(namespace)).await?.iter() {
             match self.references(entry) {
-                Ok(pod) if pod.node == node && pod.has(kind, namespace, name) => return Ok(true),
+                Ok(pod) if pod.node == node && pod.has(kind, namespace, name) => {
+                    add_input(inputs, &self.pods, entry);
+                    return Ok(true);
+                }
                 Ok(_) => {}
                 Err(damage) => without_access = Err(damage),
             }
@@ -178,21 +198,29 @@ impl NodeObjects {
 
     /// Whether a volume that is bound to a claim of the node's pods has the secret. The binding is `claimRef`
     /// of the volume: users write the `volumeName` of their claims.
-    async fn is_secret_of_volume(&self, node: &str, namespace: &str, name: &str) -> Result<bool, Status> {
+    async fn is_secret_of_volume(
+        &self,
+        node: &str,
+        namespace: &str,
+        name: &str,
+        inputs: Option<&DecisionInputs>,
+    ) -> Result<bool, Status> {
         let mut on_node = Vec::new();
         let mut without_access = Ok(false);
         for entry in self.pods_of(node, None).await?.iter() {
             match self.references(entry) {
-                Ok(pod) if pod.node == node => on_node.push(pod),
+                Ok(pod) if pod.node == node => on_node.push((Arc::clone(entry), pod)),
                 Ok(_) => {}
                 Err(damage) => without_access = Err(damage),
             }
         }
 
-        for pod in on_node {
+        for (pod_entry, pod) in on_node {
             for claim in pod.claims() {
-                for volume in self.volumes_of(&pod.namespace, claim).await? {
+                for (volume_entry, volume) in self.volumes_of(&pod.namespace, claim).await? {
                     if persistent_volume_secrets(&volume).any(|secret| secret == (namespace, name)) {
+                        add_input(inputs, &self.pods, &pod_entry);
+                        add_input(inputs, &self.volumes, &volume_entry);
                         return Ok(true);
                     }
                 }
@@ -201,8 +229,12 @@ impl NodeObjects {
         without_access
     }
 
-    /// Volumes that are bound to a claim.
-    async fn volumes_of(&self, namespace: &Str, claim: &Str) -> Result<Vec<Arc<Value>>, Status> {
+    /// Volumes that are bound to a claim, with their entries.
+    async fn volumes_of(
+        &self,
+        namespace: &Str,
+        claim: &Str,
+    ) -> Result<Vec<(Arc<Entry>, Arc<Value>)>, Status> {
         let all = ListRequest::new(self.volumes.view().range(None), Freshness::Any);
         let request = all.field(Some(("spec.claimRef.name".into(), claim.clone())));
         let listed = self.volumes.view().list(request).await.map_err(cache_status)?;
@@ -211,10 +243,16 @@ impl NodeObjects {
         for entry in listed.iter() {
             let volume = self.volumes.object(entry)?;
             if claim_of(&volume) == (namespace.as_str(), claim.as_str()) {
-                volumes.push(volume);
+                volumes.push((Arc::clone(entry), volume));
             }
         }
         Ok(volumes)
+    }
+}
+
+fn add_input(inputs: Option<&DecisionInputs>, resource: &CachedResource, entry: &Entry) {
+    if let Some(inputs) = inputs {
+        inputs.limit(|validity| validity.require_entry(resource.view(), entry));
     }
 }
 

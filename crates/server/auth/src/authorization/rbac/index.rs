@@ -4,6 +4,7 @@
 use super::policy_rule::PolicyRule;
 use super::role::{Requested, Role};
 use crate::authorization::{Attributes, Evaluation};
+use crate::validity::Confirmed;
 use foldhash::HashSet;
 use foldhash::fast::RandomState;
 use imbl::GenericHashMap;
@@ -14,7 +15,8 @@ use pintle_identity::{User, service_account};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Str, Value};
 use pintle_storage::Revision;
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use tokio::task::coop::consume_budget;
 
 /// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
@@ -33,6 +35,8 @@ type HashMap<K, V> = GenericHashMap<K, V, RandomState, DefaultSharedPtr>;
 pub struct Index {
     /// Revision up to which the index is complete.
     pub revision: Revision,
+    /// Equal only for indexes with the same roles and bindings.
+    version: u64,
     /// By namespace; ClusterRoles and ClusterRoleBindings in "".
     scopes: HashMap<Str, Scope>,
 }
@@ -74,9 +78,32 @@ enum Subject {
 /// Binding that applies to a user.
 #[derive(Clone, Copy, Debug)]
 struct BoundRole<'a> {
-    binding: &'a Binding,
+    binding: &'a Arc<Binding>,
     /// `None` if the role does not exist.
     role: Option<&'a Arc<Role>>,
+}
+
+/// The binding and the role that have allowed a watch. RBAC never denies, so no other object matters while these stay.
+#[derive(Debug)]
+pub(super) struct AllowedBy {
+    binding: Weak<Binding>,
+    role: Weak<Role>,
+    confirmed: Confirmed,
+}
+
+impl AllowedBy {
+    /// Whether `index` has both, unchanged.
+    pub(super) fn is_in(&self, index: &Index) -> bool {
+        self.confirmed.holds_at(index.version, || {
+            let Some(binding) = self.binding.upgrade() else { return false };
+            let current =
+                index.scopes.get(&binding.namespace).and_then(|scope| scope.bindings.get(&binding.name));
+            let role = index.role(&binding.namespace, &binding.role_kind, &binding.role);
+
+            current.is_some_and(|current| Arc::ptr_eq(current, &binding))
+                && role.is_some_and(|role| Arc::as_ptr(role) == self.role.as_ptr())
+        })
+    }
 }
 
 /// Bindings of a user, each with its role if that exists.
@@ -220,6 +247,10 @@ impl Index {
     }
 
     fn change(&mut self, namespace: &str, change: impl FnOnce(&mut Scope)) {
+        // Of the process, because a lost watch starts with a new index.
+        static NEXT_VERSION: AtomicU64 = AtomicU64::new(1);
+        self.version = NEXT_VERSION.fetch_add(1, Ordering::Relaxed);
+
         // Taken out, so that the parts which no published index shares are changed in place.
         let mut scope = self.scopes.remove(namespace).unwrap_or_default();
         change(&mut scope);
@@ -275,6 +306,11 @@ impl Index {
     ///
     /// Upstream: rbac.RBACAuthorizer.Authorize
     pub async fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
+        self.decide(attributes).await.0
+    }
+
+    /// Like [`authorize`](Self::authorize). For a watch, it also returns what allows it.
+    pub(super) async fn decide(&self, attributes: &Attributes<'_>) -> (Evaluation, Option<AllowedBy>) {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
         let mut seen_roles = HashSet::default();
@@ -294,12 +330,17 @@ impl Index {
             };
             if seen_roles.insert(Arc::as_ptr(role).addr()) && role.allows(&requested) {
                 let reason = ["RBAC: allowed by ", binding.description(attributes.user)].concat();
-                return Evaluation { is_allowed_by_rbac: true, ..Evaluation::allow(reason) };
+                let allowed_by = attributes.inputs.map(|_| AllowedBy {
+                    binding: Arc::downgrade(binding),
+                    role: Arc::downgrade(role),
+                    confirmed: Confirmed::at(self.version),
+                });
+                return (Evaluation { is_allowed_by_rbac: true, ..Evaluation::allow(reason) }, allowed_by);
             }
         }
 
         let reason = if errors.is_empty() { String::new() } else { format!("RBAC: {}", aggregate(errors)) };
-        Evaluation::no_opinion(reason)
+        (Evaluation::no_opinion(reason), None)
     }
 
     /// The binding by which [`authorize`](Self::authorize) allows a request, and its first rule that does.
@@ -381,7 +422,7 @@ impl<'a> Grants<'a> {
 
     /// Bindings whose role does not exist.
     fn dangling(&self) -> impl Iterator<Item = &Binding> {
-        self.0.iter().filter(|bound| bound.role.is_none()).map(|bound| bound.binding)
+        self.0.iter().filter(|bound| bound.role.is_none()).map(|bound| &**bound.binding)
     }
 }
 

@@ -129,6 +129,17 @@ impl Rbac {
         }
     }
 
+    async fn decide(&self, index: &Index, attributes: &Attributes<'_>) -> Evaluation {
+        let (evaluation, allowed_by) = index.decide(attributes).await;
+        if let Some(allowed_by) = allowed_by {
+            let shared = Arc::clone(&self.0);
+            let is_unchanged =
+                move || shared.index.load().as_deref().is_some_and(|index| allowed_by.is_in(index));
+            attributes.limit_validity(|validity| validity.require(is_unchanged));
+        }
+        evaluation
+    }
+
     /// An index that is complete up to `revision`.
     async fn reach(&self, revision: Revision) -> Result<Arc<Index>, NotCurrent> {
         let has_revision = |index: &Arc<Index>| index.revision >= revision;
@@ -166,11 +177,11 @@ impl Authorizer for Rbac {
         Box::pin(async move {
             // Unlike `index`, this counts no reference.
             if let Some(index) = &*self.0.index.load() {
-                return index.authorize(attributes).await;
+                return self.decide(index, attributes).await;
             }
 
             match self.index().await {
-                Ok(index) => index.authorize(attributes).await,
+                Ok(index) => self.decide(&index, attributes).await,
                 Err(NotCurrent) => Evaluation::loading("roles and role bindings are not loaded yet"),
             }
         })

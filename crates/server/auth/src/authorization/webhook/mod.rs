@@ -5,6 +5,7 @@ pub(super) mod match_conditions;
 mod review;
 
 use super::{Attributes, Authorizer, Decision, Evaluation, UserRules};
+use crate::validity::end_after;
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -19,6 +20,11 @@ use pintle_watchcache::{Caches, TtlCache};
 use review::{ReviewError, ReviewStatus};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// Most calls for open watches at one time. Flow control does not limit them.
+const RECHECKS_MAX: usize = 64;
 
 /// Webhook that authorizes requests.
 ///
@@ -28,6 +34,8 @@ pub(crate) struct Webhook {
     config: AuthorizationWebhookConfig,
     client: WebhookClient,
     responses: ResponseCache,
+    /// A call for an open watch holds the one that its key selects. So watches with the same question share a call.
+    rechecks: [Mutex<Option<EndedCall>>; RECHECKS_MAX],
     sources: Sources,
 }
 
@@ -45,7 +53,13 @@ impl Webhook {
         let kubeconfig = Kubeconfig::read(&config.config_file)?;
         let client = WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?;
         let responses = ResponseCache::new(config.authorized_ttl, config.unauthorized_ttl, caches);
-        Ok(Webhook { config, client, responses, sources })
+        Ok(Webhook {
+            config,
+            client,
+            responses,
+            rechecks: std::array::from_fn(|_| Mutex::new(None)),
+            sources,
+        })
     }
 
     async fn decide(&self, attributes: &Attributes<'_>) -> Evaluation {
@@ -55,21 +69,56 @@ impl Webhook {
             Err(error) => return self.failed(error.to_string()),
         }
 
+        let Response { status, expires } = self.response(attributes).await;
+        attributes.limit_validity(|validity| validity.end_at(expires));
+        match status {
+            Ok(status) => status.into(),
+            Err(error) => self.failed(error),
+        }
+    }
+
+    /// The cached response, or a new one. Only open watches share a failure: a request always tries for itself.
+    async fn response(&self, attributes: &Attributes<'_>) -> Response {
         let spec = review::spec(attributes, &self.config.version);
         let key = Key::of(&spec);
-        if let Some(status) = self.responses.get(&key) {
-            return status.into();
-        }
-
-        let status = match self.request(spec).await {
-            Ok(status) => status,
-            Err(error) => return self.failed(error.to_string()),
+        let is_shared = |response: &Response| response.status.is_ok() || attributes.is_recheck();
+        let cached = || self.responses.get(&key).filter(is_shared);
+        let call = async {
+            let status = self.request(spec).await.map_err(|error| error.to_string());
+            let response = self.responses.expiring(status);
+            if review::is_cacheable(attributes) && is_shared(&response) {
+                self.responses.add(key, &response);
+            }
+            response
         };
 
-        if review::is_cacheable(attributes) {
-            self.responses.add(key, &status);
+        match cached() {
+            Some(response) => response,
+            None if attributes.is_recheck() => Box::pin(self.in_turn(key, cached, call)).await,
+            None => call.await,
         }
-        status.into()
+    }
+
+    /// Waits for earlier calls for open watches, and makes this one unless they have asked the same.
+    async fn in_turn(
+        &self,
+        key: Key,
+        cached: impl FnOnce() -> Option<Response>,
+        call: impl Future<Output = Response>,
+    ) -> Response {
+        let asked = Instant::now();
+        let mut last_call = self.rechecks[usize::from(key.0[0]) % RECHECKS_MAX].lock().await;
+        if let Some(response) = cached() {
+            return response;
+        }
+        // Without a cache, the last of many equal watches would wait for the calls of all others.
+        if let Some(last) = last_call.as_ref().filter(|last| last.key == key && last.ended >= asked) {
+            return last.response.clone();
+        }
+
+        let response = call.await;
+        *last_call = Some(EndedCall { key, ended: Instant::now(), response: response.clone() });
+        response
     }
 
     async fn request(&self, spec: Value) -> Result<ReviewStatus, ReviewError> {
@@ -142,10 +191,25 @@ impl Key {
     }
 }
 
+/// Outcome of a call.
+#[derive(Clone, Debug)]
+struct Response {
+    status: Result<ReviewStatus, String>,
+    /// An open watch does not ask again before, even if the cache has no room for the response.
+    expires: Instant,
+}
+
+#[derive(Debug)]
+struct EndedCall {
+    key: Key,
+    ended: Instant,
+    response: Response,
+}
+
 /// Responses of one webhook, by request. Their expiry covers changes of its policy.
 #[derive(Debug)]
 struct ResponseCache {
-    responses: Arc<TtlCache<Key, ReviewStatus>>,
+    responses: Arc<TtlCache<Key, Response>>,
     authorized_ttl: Duration,
     unauthorized_ttl: Duration,
 }
@@ -157,14 +221,27 @@ impl ResponseCache {
         ResponseCache { responses, authorized_ttl, unauthorized_ttl }
     }
 
-    fn get(&self, key: &Key) -> Option<ReviewStatus> {
+    fn get(&self, key: &Key) -> Option<Response> {
         self.responses.get(key)
     }
 
-    fn add(&self, key: Key, status: &ReviewStatus) {
-        let ttl = if status.is_allowed { self.authorized_ttl } else { self.unauthorized_ttl };
-        if status.is_cacheable() {
-            self.responses.insert(key, status.clone(), ttl);
+    /// A response that has just arrived.
+    fn expiring(&self, status: Result<ReviewStatus, String>) -> Response {
+        let ttl = match &status {
+            Ok(status) if status.is_allowed => self.authorized_ttl,
+            Ok(_) => self.unauthorized_ttl,
+            Err(_) => self.authorized_ttl.min(self.unauthorized_ttl),
+        };
+        Response { status, expires: end_after(ttl) }
+    }
+
+    fn add(&self, key: Key, response: &Response) {
+        if response.status.as_ref().ok().is_none_or(ReviewStatus::is_cacheable) {
+            self.responses.insert(
+                key,
+                response.clone(),
+                response.expires.saturating_duration_since(Instant::now()),
+            );
         }
     }
 }
@@ -172,6 +249,16 @@ impl ResponseCache {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl ResponseCache {
+        fn add_status(&self, key: Key, status: &ReviewStatus) {
+            self.add(key, &self.expiring(Ok(status.clone())));
+        }
+
+        fn status(&self, key: &Key) -> Option<ReviewStatus> {
+            self.get(key)?.status.ok()
+        }
+    }
 
     #[test]
     fn denial_has_precedence() {
@@ -194,36 +281,36 @@ mod tests {
         let cache = ResponseCache::new(Duration::from_secs(300), Duration::from_secs(30), &Caches::default());
         let [allowed, rejected] = ["a", "b"].map(|name| Key::of(&name.into()));
         let yes = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
-        cache.add(allowed, &yes);
-        cache.add(rejected, &ReviewStatus::default());
+        cache.add_status(allowed, &yes);
+        cache.add_status(rejected, &ReviewStatus::default());
 
         tokio::time::advance(Duration::from_secs(29)).await;
-        assert_eq!(cache.get(&allowed), Some(yes.clone()));
-        assert_eq!(cache.get(&rejected), Some(ReviewStatus::default()));
+        assert_eq!(cache.status(&allowed), Some(yes.clone()));
+        assert_eq!(cache.status(&rejected), Some(ReviewStatus::default()));
 
         tokio::time::advance(Duration::from_secs(2)).await;
-        assert_eq!(cache.get(&allowed), Some(yes));
-        assert_eq!(cache.get(&rejected), None);
+        assert_eq!(cache.status(&allowed), Some(yes));
+        assert_eq!(cache.status(&rejected), None);
 
         tokio::time::advance(Duration::from_secs(270)).await;
-        assert_eq!(cache.get(&allowed), None);
+        assert_eq!(cache.status(&allowed), None);
     }
 
     #[tokio::test(start_paused = true)]
     async fn cache_can_be_disabled_and_is_bounded() {
         let key = |number: i64| Key::of(&number.into());
         let cache = ResponseCache::new(Duration::from_secs(300), Duration::ZERO, &Caches::default());
-        cache.add(key(0), &ReviewStatus::default());
-        assert_eq!(cache.get(&key(0)), None);
+        cache.add_status(key(0), &ReviewStatus::default());
+        assert_eq!(cache.status(&key(0)), None);
 
         let yes = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
         for number in 0..=8192 {
-            cache.add(key(number), &yes);
+            cache.add_status(key(number), &yes);
         }
-        assert_eq!((0..=8192).filter_map(|number| cache.get(&key(number))).count(), 8192);
-        assert_eq!(cache.get(&key(8192)), Some(yes.clone()));
+        assert_eq!((0..=8192).filter_map(|number| cache.status(&key(number))).count(), 8192);
+        assert_eq!(cache.status(&key(8192)), Some(yes.clone()));
 
-        cache.add(key(-1), &ReviewStatus { reason: "x".repeat(10_000), ..yes });
-        assert_eq!(cache.get(&key(-1)), None);
+        cache.add_status(key(-1), &ReviewStatus { reason: "x".repeat(10_000), ..yes });
+        assert_eq!(cache.status(&key(-1)), None);
     }
 }

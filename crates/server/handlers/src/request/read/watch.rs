@@ -1,4 +1,5 @@
-//! WATCH: initial events if requested, then every change, until the timeout or until the client disconnects.
+//! WATCH: initial events if requested, then every change, until the timeout, until the client disconnects, or
+//! until it loses its access.
 //!
 //! The watch cache takes as much as possible of the selectors in an index, and the rest in a filter that all watches
 //! with these selectors share.
@@ -99,6 +100,7 @@ pub(super) async fn watch(
 
             let events = WatchEvents::new(watcher, encoder, &options, timeout, client, open, metrics)
                 .listed_as(listed)
+                .ending_with(server.access.authorization.open_watch(request))
                 .with_faults(RequestFaults::of(&server, &request.received.head).cloned())
                 .converted_by(conversion, may_decode);
 

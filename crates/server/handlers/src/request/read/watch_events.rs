@@ -1,4 +1,5 @@
-//! Events of a watch: those of the watch cache, bookmarks, and the end by timeout, shutdown or handover.
+//! Events of a watch: those of the watch cache, bookmarks, and the end by timeout, shutdown, handover or the loss
+//! of access.
 
 use super::list_options::ListOptions;
 use super::watch_conversion::WatchConversion;
@@ -8,6 +9,7 @@ use crate::request::respond::ResponseEncoder;
 use crate::server::OpenWatch;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use pintle_auth::WatchAccess;
 use pintle_faults::{Chosen, Fault};
 use pintle_flowcontrol::cpu::{WorkPermit, yield_while_busy};
 use pintle_meta::Status;
@@ -63,6 +65,7 @@ pub(super) struct WatchEvents {
 /// Timer of a watch, and the signals that end it earlier.
 struct Interrupts {
     timer: WatchTimer,
+    access: Option<WatchAccess>,
     /// Completes when the server shuts down or drains the connection.
     draining: Pin<Box<WaitForCancellationFutureOwned>>,
     open: OpenWatch,
@@ -89,6 +92,7 @@ impl WatchEvents {
         let handover = options.bookmarks.then(|| Box::pin(client.handover.begun().cancelled_owned()));
         let interrupts = Interrupts {
             timer: WatchTimer::start(timeout, options.bookmarks, client.opened),
+            access: None,
             draining: Box::pin(client.draining.clone().cancelled_owned()),
             open,
             is_draining: false,
@@ -120,6 +124,12 @@ impl WatchEvents {
         WatchEvents { _listed: Some(listed), ..self }
     }
 
+    /// Ends the watch when its credential or its right has ended.
+    pub(super) fn ending_with(mut self, access: Option<WatchAccess>) -> WatchEvents {
+        self.interrupts.access = access;
+        self
+    }
+
     /// Compares each change with the rules for faults, so that a new rule also reaches the open watches.
     pub(super) fn with_faults(self, faults: Option<Arc<RequestFaults>>) -> WatchEvents {
         WatchEvents { faults, ..self }
@@ -136,6 +146,12 @@ impl WatchEvents {
         self.conversion.as_ref().is_some_and(|conversion| conversion.holds_events())
     }
 
+    /// Unlike the other interrupts, this is tested before each event. A client could stop reading, and fetch the changes
+    /// later that were made after its access had ended. The flag of the watcher keeps the test out of the boxes.
+    fn has_lost_access(&self) -> bool {
+        self.watcher.has_interrupt() && self.interrupts.access.as_ref().is_some_and(WatchAccess::has_ended)
+    }
+
     /// Whether this is a streaming list whose initial events have not ended.
     ///
     /// See upstream: handlers.isListWatchRequest
@@ -150,6 +166,9 @@ impl WatchEvents {
         let selects_later = self.conversion.as_ref().is_some_and(|conversion| conversion.selects());
         let is_unknown_to_watcher = selects_later || self.is_converting() || self.unfinished.is_some();
         if is_unknown_to_watcher || self.faults.is_some() || self.is_over || self.streak >= STREAK_MAX {
+            return Poll::Ready(None);
+        }
+        if self.has_lost_access() {
             return Poll::Ready(None);
         }
 
@@ -174,10 +193,18 @@ impl WatchEvents {
     /// Encodes the next event; `None` at the end.
     pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         while !self.is_over {
+            // Events that the watcher has delivered are older than the end. The client may resume with another credential,
+            // so it must also get a whole revision.
+            let holds_events = self.unfinished.is_some() || self.is_converting();
+            if self.has_lost_access() && !holds_events && !self.watcher.is_within_revision() {
+                self.is_over = true;
+                break;
+            }
+
             if self.always_needs_permit {
                 ready!(WorkPermit::poll_acquire());
             }
-            if self.streak >= STREAK_MAX && self.unfinished.is_none() && !self.is_converting() {
+            if self.streak >= STREAK_MAX && !holds_events {
                 self.streak = 0;
                 // A busy watch gets its bookmarks and its timeout, too.
                 if !self.watcher.is_within_revision()
@@ -343,6 +370,10 @@ impl WatchEvents {
 impl Interrupts {
     /// Waits for the timer; `None` at the end that a signal has set.
     fn poll_next(&mut self, cx: &mut Context<'_>, is_listing: bool) -> Poll<Option<Due>> {
+        if self.access.as_mut().is_some_and(|access| access.poll_ended(cx).is_ready()) {
+            return Poll::Ready(Some(Due::End));
+        }
+
         if !self.is_draining && self.draining.as_mut().poll(cx).is_ready() {
             self.is_draining = true;
             self.timer.end_at(self.open.end());
@@ -384,7 +415,7 @@ struct WatchTimer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
     Bookmark,
-    /// The watch has timed out. Every later poll returns this, too.
+    /// The watch has timed out, or has lost its access. Every later poll returns this, too.
     End,
 }
 

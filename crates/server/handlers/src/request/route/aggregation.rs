@@ -4,6 +4,7 @@
 
 mod trace;
 
+use super::connect::proxied_watch;
 use super::{front_proxy, known_apis};
 use crate::request::termination::GIVEN_UP;
 use crate::server::Server;
@@ -51,7 +52,7 @@ pub(super) fn extension_of(server: &Server, path: &str) -> Result<Option<Arc<Ext
 /// `apiserver_request_total`, so it has a metric of its own.
 ///
 /// # Errors
-/// Those of [`front_proxy::request`] and [`front_proxy::response`].
+/// Those of [`front_proxy::request`] and [`proxied_watch::response`].
 pub(super) async fn proxy(
     server: Arc<Server>,
     extension: Arc<Extension>,
@@ -75,6 +76,7 @@ async fn forward(
     request: Authorized,
 ) -> Result<Response, Status> {
     let stages = Arc::clone(&request.received.stages);
+    let access = server.access.authorization.open_watch(&request);
     let (forwarded, client) = front_proxy::request(&server, *request.received)?;
     if !extension.is_available() && !is_available_now(&server, extension).await {
         trace::unavailable(stages.tracer(), extension);
@@ -94,7 +96,7 @@ async fn forward(
     };
     trace::responded(step, response.status());
 
-    front_proxy::response(&server, client, response)
+    proxied_watch::response(&server, access, client, response)
 }
 
 /// Checks again if the APIService says that it is available: a client may have seen that, and our last check

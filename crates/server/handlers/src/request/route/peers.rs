@@ -4,6 +4,7 @@
 //! Upstream: peerproxy.peerProxyHandler.WrapHandler
 
 use super::connect::backend_response::streamed;
+use super::connect::proxied_watch;
 use super::front_proxy;
 use crate::server::Server;
 use futures_util::StreamExt;
@@ -75,7 +76,7 @@ pub(super) fn of(
 /// Upstream: peerproxy.peerProxyHandler.proxyRequestToDestinationAPIServer
 ///
 /// # Errors
-/// 503 if the peer does not respond; those of [`front_proxy::request`] and [`front_proxy::response`].
+/// 503 if the peer does not respond; those of [`front_proxy::request`] and [`proxied_watch::response`].
 pub(super) async fn proxy(
     server: Arc<Server>,
     peer: PeerClient,
@@ -87,6 +88,7 @@ pub(super) async fn proxy(
     let draining = request.received.client.draining.clone();
     let address = peer.address;
     let user = server.access.authentication.front_proxy.user_for_peer(&request.user);
+    let access = server.access.authorization.open_watch(&request);
 
     let (mut forwarded, client) = front_proxy::request(&server, *request.received)?;
     forwarded.headers_mut().insert(PEER_PROXIED, HeaderValue::from_static("true"));
@@ -112,7 +114,7 @@ pub(super) async fn proxy(
     };
     labels.count_request(response.status());
 
-    let response = front_proxy::response(&server, client, response)?;
+    let response = proxied_watch::response(&server, access, client, response)?;
     if !is_watch || response.status() != StatusCode::OK {
         return Ok(response);
     }

@@ -11,6 +11,7 @@ pub(super) mod backend_response;
 pub(super) mod headers;
 mod log;
 mod options;
+pub(super) mod proxied_watch;
 mod proxy;
 mod stream;
 
