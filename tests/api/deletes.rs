@@ -109,7 +109,7 @@ async fn delete_accepts_preconditions_in_the_query() {
     }
 
     let right = format!("{path}?resourceVersion={}&uid={}", map.resource_version(), map.uid());
-    // Options in the body replace those in the query.
+    // The preconditions of the body count too.
     let rejected = delete(&mut connection, &right, r#"{"preconditions":{"uid":"other"}}"#).await;
     assert_eq!(rejected.status, 409, "{}", rejected.text());
     assert_eq!(delete(&mut connection, &right, "").await.status, 200);

@@ -5,10 +5,12 @@ use pintle_meta::Str;
 use std::sync::Arc;
 
 /// Decoded parameters in order. Clones share them.
-///
-/// An empty query is `None`, because all empty `Arc` slices of a process count their references in one place.
 #[derive(Clone, Debug, Default)]
-pub struct Query(Option<Arc<[(Str, Str)]>>);
+pub struct Query {
+    /// `None` for an empty query, because all empty `Arc` slices of a process count their references in one place.
+    pairs: Option<Arc<[(Str, Str)]>>,
+    has_dropped_pair: bool,
+}
 
 impl Query {
     /// Parses a query string. Drops parameters with a semicolon or an invalid escape, as Go does.
@@ -17,10 +19,25 @@ impl Query {
             return Query::default();
         }
 
-        let is_valid = |pair: &&str| !pair.is_empty() && !pair.contains(';') && escapes_are_valid(pair);
-        let pairs = text.split('&').filter(is_valid);
+        let mut has_dropped_pair = false;
+        let pairs = text.split('&').filter(|pair| {
+            let is_valid = !pair.contains(';') && escapes_are_valid(pair);
+            has_dropped_pair |= !is_valid;
+            is_valid
+        });
         let decoded = pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()));
-        Query(Some(decoded.map(|(name, value)| (Str::from(&*name), Str::from(&*value))).collect()))
+        let pairs = Some(decoded.map(|(name, value)| (Str::from(&*name), Str::from(&*value))).collect());
+        Query { pairs, has_dropped_pair }
+    }
+
+    /// Whether [`parse`](Self::parse) has dropped no parameter.
+    pub fn is_complete(&self) -> bool {
+        !self.has_dropped_pair
+    }
+
+    /// The name of each parameter, in order.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.pairs.as_deref().unwrap_or_default().iter().map(|(name, _)| name.as_str())
     }
 
     /// Query of a request: the one in its extensions if it is decoded already.
@@ -36,7 +53,7 @@ impl Query {
 
     /// All values of `key`, in order.
     pub fn all(&self, key: &str) -> impl Iterator<Item = &str> {
-        let pairs = self.0.as_deref().unwrap_or_default();
+        let pairs = self.pairs.as_deref().unwrap_or_default();
         pairs.iter().filter(move |(name, _)| name.as_str() == key).map(|(_, value)| value.as_str())
     }
 
@@ -91,6 +108,11 @@ mod tests {
         assert!(query.flag("flag") && !query.flag("off") && !query.flag("zero") && !query.flag("absent"));
         assert_eq!(query.first("s"), Some("x=y z"));
         assert_eq!(["x%", "x", "y", "z"].map(|key| query.first(key)), [None; 4]);
+        assert!(!query.is_complete());
+
+        let with_empty_pairs = Query::parse("&a=%3B&&b&");
+        assert!(with_empty_pairs.is_complete());
+        assert_eq!(with_empty_pairs.names().collect::<Vec<_>>(), ["a", "b"]);
 
         assert_eq!(query.integer("n"), Ok(Some(-5)));
         assert_eq!(query.integer("e"), Err("strconv.ParseInt: parsing \"\": invalid syntax".to_owned()));

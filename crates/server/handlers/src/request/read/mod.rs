@@ -21,6 +21,7 @@ pub(crate) use get::{object, objects};
 pub use list::all_objects;
 pub(crate) use list_options::ListOptions;
 pub(crate) use list_query::ListQuery;
+pub(crate) use selection_predicate::SelectionPredicate;
 
 use super::respond;
 use crate::server::Server;

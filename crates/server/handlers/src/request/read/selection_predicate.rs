@@ -127,6 +127,18 @@ impl SelectionPredicate {
             && self.fields.matches(|label| self.text_in(object, self.member(label)))
     }
 
+    /// Whether the selectors match an object in the version of the request.
+    pub(crate) fn matches_served(&self, object: &Value) -> bool {
+        let endpoint = &self.endpoint;
+        let object = object.clone();
+        self.matches_object(&form::convert(
+            &endpoint.resource,
+            endpoint.version(),
+            field_version(endpoint),
+            object,
+        ))
+    }
+
     /// The part of the selectors that the watch cache has an index for.
     pub(crate) fn scope(&self, namespace: &str) -> WatchScope {
         let name = self.fields.exact("metadata.name").map(Str::from);

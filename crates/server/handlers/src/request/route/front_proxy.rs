@@ -10,14 +10,14 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use pintle_context::Received;
-use pintle_meta::Status;
-use pintle_transport::{Body, Response, response, websocket};
+use pintle_meta::{Reason, Status};
+use pintle_transport::{Body, LongTarget, Response, response, websocket};
 
 /// Returns the request for the other server, without a user, and the client's connection if it is to be upgraded.
 ///
 /// # Errors
-/// 400 for a path that the other server could resolve to another than the authorized one; 500 if the connection
-/// can't be upgraded.
+/// 400 for a path that the other server could resolve to another than the authorized one; 414 for a URL that is too
+/// long to forward; 500 if the connection can't be upgraded.
 pub(super) fn request(
     server: &Server,
     received: Received,
@@ -27,6 +27,11 @@ pub(super) fn request(
     }
 
     let head = &received.head;
+    if head.extensions.get::<LongTarget>().is_some() {
+        let text = "the URL of a request for another API server can't be longer than 65534 bytes";
+        return Err(Status::failure(414, Reason::BadRequest, text));
+    }
+
     let is_upgrade = headers::asks_upgrade(&head.headers);
     let client = if is_upgrade { Some(websocket::takeover(head)?) } else { None };
     let body =

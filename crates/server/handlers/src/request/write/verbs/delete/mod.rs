@@ -2,12 +2,13 @@
 //! deletes the objects of a list in this way.
 
 mod corrupt;
+mod narrowing;
 mod options;
 mod plan;
 
 pub(crate) use options::DeleteOptions;
 
-use crate::request::read::{ListOptions, ListQuery};
+use crate::request::read::{ListOptions, ListQuery, SelectionPredicate};
 use crate::request::respond::{self, ListPage};
 use crate::request::write::attempt::retry;
 use crate::request::write::context::{WriteContext, trace};
@@ -17,6 +18,7 @@ use crate::request::write::stages::live::LiveObject;
 use crate::request::write::stages::metadata::{self, Preconditions};
 use crate::request::write::stages::validating_admission::{self, AdmissionPermit};
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use options::{ignore_read_errors_error, invalid_options};
 use pintle_context::check_object_name;
 use pintle_meta::status::Details;
 use pintle_meta::{Object, Status, Value};
@@ -33,6 +35,10 @@ pub(crate) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
     warn_of_dependents(&ctx, &options);
 
     check_object_name(&ctx.name)?;
+    let selectors = narrowing::selectors_beside_name(&ctx)?;
+    if options.ignores_read_errors && selectors.is_some() {
+        return Err(invalid_options(&[ignore_read_errors_error("cannot be set together with a selector")]));
+    }
     if options.ignores_read_errors
         && let Some(response) = Box::pin(corrupt::delete(&ctx, &options)).await?
     {
@@ -42,7 +48,9 @@ pub(crate) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
         return Err(Status::forbidden(&ctx.group_resource(), &ctx.name, why));
     }
 
-    let deleted = delete_object(&ctx, &ctx.name, &options).await?;
+    let target = selectors.as_ref().map_or(Target::Any, Target::Selected);
+    let deleted =
+        Deletion { ctx: &ctx, name: &ctx.name, target, options: &options, permit: None }.run().await?;
     match deleted {
         Deleted::Pending(marked) if options.orphan_dependents == Some(false) => {
             ctx.respond_with_live(202, marked)
@@ -90,7 +98,7 @@ pub(crate) async fn delete_object(
     name: &str,
     options: &DeleteOptions,
 ) -> Result<Deleted, Status> {
-    Deletion { ctx, name, options, permit: None }.run().await
+    Deletion { ctx, name, target: Target::Any, options, permit: None }.run().await
 }
 
 /// Deletes the object of the URL for an action that has passed admission.
@@ -102,7 +110,10 @@ pub(crate) async fn delete_admitted(
     options: &DeleteOptions,
     permit: AdmissionPermit,
 ) -> Result<(), Status> {
-    Deletion { ctx, name: &ctx.name, options, permit: Some(permit) }.run().await.map(drop)
+    Deletion { ctx, name: &ctx.name, target: Target::Any, options, permit: Some(permit) }
+        .run()
+        .await
+        .map(drop)
 }
 
 /// Delete of one object. Admission runs before each write that kube-apiserver attempts, so twice for an
@@ -112,15 +123,26 @@ pub(crate) async fn delete_admitted(
 struct Deletion<'a> {
     ctx: &'a WriteContext,
     name: &'a str,
+    target: Target<'a>,
     options: &'a DeleteOptions,
     /// With it, admission does not run.
     permit: Option<AdmissionPermit>,
 }
 
+/// Which object of its name a delete is for. Unlike preconditions, admission does not see it.
+#[derive(Clone, Copy)]
+enum Target<'a> {
+    Any,
+    /// One that the selectors match.
+    Selected(&'a SelectionPredicate),
+    /// The one that a list has found with this UID. A later one with its name may not match the list's selectors.
+    Listed(&'a str),
+}
+
 impl Deletion<'_> {
     async fn run(&self) -> Result<Deleted, Status> {
         retry(self.ctx, self.name, self.options.dry_run, |live| async move {
-            let live = live.ok_or_else(|| Status::not_found(&self.ctx.group_resource(), self.name))?;
+            let live = self.check_target(live)?;
             let outcome = self.attempt(&live).await?;
 
             let is_dry_run = self.options.dry_run;
@@ -134,6 +156,20 @@ impl Deletion<'_> {
             Ok(outcome)
         })
         .await
+    }
+
+    /// Returns the live object if the delete is for it.
+    fn check_target(&self, live: Option<LiveObject>) -> Result<LiveObject, Status> {
+        let not_found = || Status::not_found(&self.ctx.group_resource(), self.name);
+        let live = live.ok_or_else(not_found)?;
+        match self.target {
+            Target::Selected(selectors) if !selectors.matches_served(&live.object) => {
+                let why = "the object does not match the selectors of the request";
+                Err(Status::conflict(&self.ctx.group_resource(), self.name, why))
+            }
+            Target::Listed(uid) if uid != live.object.uid() => Err(not_found()),
+            _ => Ok(live),
+        }
     }
 
     async fn attempt(&self, live: &LiveObject) -> Result<CommitOutcome<Deleted>, Status> {
@@ -255,7 +291,7 @@ const PAGE_SIZE: i64 = 10_000;
 
 /// Deletes the objects of a list, `--delete-collection-workers` at a time.
 pub(crate) async fn delete_collection(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
-    let list_options = ListOptions::read(&ctx.query, &ctx.endpoint, false, ctx.server.config.feature_gates)?;
+    let list_options = narrowing::list_options(&ctx)?;
     let body = ctx.read_body(body).await?;
     let options = DeleteOptions::read(&ctx, &body)?;
     warn_of_dependents(&ctx, &options);
@@ -325,7 +361,11 @@ async fn delete_entry(ctx: &WriteContext, entry: Arc<Entry>, options: &DeleteOpt
         listed_key: Some(entry.key().to_vec().into()),
         ..ctx.clone()
     };
-    match delete_object(&ctx, entry.name(), options).await {
+    let uid = entry.uid();
+    // A scan does not read every UID that the decoder does.
+    let target = if uid.is_empty() || uid.contains('\\') { Target::Any } else { Target::Listed(&uid) };
+    let deletion = Deletion { ctx: &ctx, name: entry.name(), target, options, permit: None };
+    match deletion.run().await {
         Err(status) if status.code != 404 => Err(status),
         _ => Ok(()),
     }

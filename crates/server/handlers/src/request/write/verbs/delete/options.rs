@@ -1,6 +1,7 @@
-//! Options of a delete: from the body, or from the query if the body is empty.
+//! Options of a delete: from the body, or from the query if the body is empty. Those that narrow the delete count in
+//! both places.
 
-use super::corrupt;
+use super::{corrupt, narrowing};
 use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{dry_run_error, dry_run_member, options_document};
 use crate::request::write::stages::decode::{BodyFormat, body_format};
@@ -121,12 +122,13 @@ fn options_from_body(ctx: &WriteContext, body: &[u8]) -> Result<Value, Status> {
         return Err(Status::bad_request(text));
     }
 
+    narrowing::check_body(&document)?;
     let decoded = decode::value(document, schema).map_err(bad_request)?;
     ctx.record(|audit| audit.record_document(&with_internal_version(&decoded.value)));
     Ok(decoded.value)
 }
 
-fn invalid_options(errors: &[FieldError]) -> Status {
+pub(super) fn invalid_options(errors: &[FieldError]) -> Status {
     Status::invalid("meta.k8s.io", "DeleteOptions", "", errors)
 }
 
@@ -150,12 +152,16 @@ impl DeleteOptions {
     /// Reads the options of a delete.
     ///
     /// # Errors
-    /// 400 for options that can't be decoded, 422 for invalid ones.
+    /// 400 for options that can't be decoded, 422 for invalid ones, 409 for preconditions that exclude each other.
     pub(super) fn read(ctx: &WriteContext, body: &[u8]) -> Result<DeleteOptions, Status> {
+        narrowing::check_query(&ctx.query)?;
         let document = if body.is_empty() { options_from_query(ctx)? } else { options_from_body(ctx, body)? };
-        let (options, invalid) = DeleteOptions::of(&document);
+        let (mut options, invalid) = DeleteOptions::of(&document);
         if let Some(invalid) = invalid {
             return Err(invalid);
+        }
+        if !body.is_empty() {
+            options.narrow_by_query(ctx)?;
         }
 
         let is_collection = ctx.name.is_empty();
@@ -165,6 +171,38 @@ impl DeleteOptions {
             return Err(invalid_options(&[ignore_read_errors_error(detail)]));
         }
         Ok(options)
+    }
+
+    /// Adds what the query has of a dry run, of preconditions, and of orphaning. kube-apiserver ignores the query beside a
+    /// body, although generated clients offer both. Options that would delete more or sooner stay ignored.
+    fn narrow_by_query(&mut self, ctx: &WriteContext) -> Result<(), Status> {
+        let dry_run: Vec<&str> = ctx.query.all("dryRun").filter(|value| !value.is_empty()).collect();
+        if let Some(error) = dry_run_error(&dry_run) {
+            return Err(invalid_options(&[error]));
+        }
+        self.dry_run |= !dry_run.is_empty();
+
+        let given = |name: &str| ctx.query.first(name).filter(|value| !value.is_empty());
+        let orphans = given("propagationPolicy") == Some("Orphan")
+            || (given("orphanDependents").is_some() && ctx.query.flag("orphanDependents"));
+        if orphans && self.propagation.is_none() && self.orphan_dependents.is_none() {
+            self.propagation = Some(Propagation::Orphan);
+        }
+
+        // For a collection, it is the resourceVersion of the list.
+        let resource_version = if ctx.name.is_empty() { None } else { given("resourceVersion") };
+        for (name, in_query, precondition) in [
+            ("uid", given("uid"), &mut self.preconditions.uid),
+            ("resourceVersion", resource_version, &mut self.preconditions.resource_version),
+        ] {
+            let Some(in_query) = in_query else { continue };
+            self.has_preconditions = true;
+            if precondition.get_or_insert_with(|| in_query.to_owned()).as_str() != in_query {
+                let why = format!("the query and the body have different preconditions for the {name}");
+                return Err(Status::conflict(&ctx.group_resource(), &ctx.name, &why));
+            }
+        }
+        Ok(())
     }
 
     /// Fails if another option is set beside [`IGNORE_READ_ERRORS`].
