@@ -62,7 +62,7 @@ impl<K: CacheKey, V: CacheValue, E> Cache<K, V, E> {
         Cache { values, computations: Arc::default() }
     }
 
-    /// The value of a key, unless it has been evicted.
+    /// The value of a key, unless it is obsolete or has been evicted.
     pub fn get(&self, key: &K) -> Option<V> {
         self.values.shard(key).read().get(key)
     }

@@ -49,7 +49,7 @@ impl<K: CacheKey, V: CacheValue> Clock<K, V> {
     }
 
     pub(crate) fn get(&self, key: &K) -> Option<V> {
-        let slot = self.slots.get(key)?;
+        let slot = self.slots.get(key).filter(|slot| !slot.value.is_obsolete())?;
         // Readers of a popular value only load its cache line, and do not contend for it.
         if slot.chances.load(Ordering::Relaxed) != CHANCES {
             slot.chances.store(CHANCES, Ordering::Relaxed);

@@ -136,6 +136,7 @@ fn value_that_does_not_expire_stays_until_it_is_obsolete() {
     assert_eq!(caches.bytes(), 100);
 
     drop(source);
+    assert!(matches!(cache.lookup(1), crate::Lookup::Claimed(_)));
     caches.drop_unused();
     assert_eq!(caches.bytes(), 0);
 }

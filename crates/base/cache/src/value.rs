@@ -17,7 +17,7 @@ pub trait CacheValue: Clone + Send + Sync + 'static {
     /// Whether a clone exists outside of the cache.
     fn is_held(&self) -> bool;
 
-    /// Whether no request can use it any more.
+    /// Whether no request can use it any more. Its key then counts as missing.
     fn is_obsolete(&self) -> bool {
         false
     }

@@ -40,8 +40,7 @@ impl<K: CacheKey, V: Clone + Send + Sync + 'static> TtlCache<K, V> {
 
     /// Value that has not expired.
     pub fn get(&self, key: &K) -> Option<V> {
-        let found = self.0.get(key)?;
-        if found.is_obsolete() { None } else { Some(found.value) }
+        self.0.get(key).map(|found| found.value)
     }
 
     /// Keeps a value for `ttl`; not at all if that is zero, or longer than the clock can tell.

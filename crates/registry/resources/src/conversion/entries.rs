@@ -1,9 +1,8 @@
-//! Conversion of the entries of the watch cache: each is converted once for each version, however many
-//! requests and watches need it, and many are converted in one call.
+//! Conversion of the entries of the watch cache: all requests and watches that need an entry in a version share one
+//! result, and many entries are converted in one call.
 //!
-//! A result stays in the cache as long as its object does, unless memory is short. kube-apiserver keeps the results
-//! in its watch cache in the same way. The code of a webhook changes without notice, so consistent gets and writes
-//! don't use them.
+//! The code of a webhook changes without notice, and a client may write a wrong result back. So a result is used for
+//! [`RESULT_TTL`] at most, and consistent gets and writes use none.
 
 use super::{Conversions, decode_original, version_to_convert, webhook};
 use crate::{no_memory_status, work_size};
@@ -13,8 +12,12 @@ use pintle_meta::{Status, Str, Value};
 use pintle_schema::resource::Version;
 use pintle_schema::{Resource, form};
 use pintle_watchcache::Entry;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 
+/// Time from the start of a call for which its results are reused.
+const RESULT_TTL: Duration = Duration::from_secs(60);
 /// Memory for the work on the objects of one call, in bytes. The last object may exceed this.
 const CALL_BYTES: usize = 8 << 20;
 /// Bytes of the cached results that a caller gets at once. The last one may exceed this. Defaults and the webhook can make
@@ -38,20 +41,17 @@ pub(super) struct Key {
 
 #[derive(Clone, Debug)]
 pub(super) struct Converted {
-    /// It is dropped when it leaves the history of the watch cache.
-    stored: Weak<Entry>,
     result: Arc<Entry>,
+    expires: Instant,
 }
 
 impl CacheValue for Converted {
-    const EXPIRES_UNREAD: bool = false;
-
     fn is_held(&self) -> bool {
         self.result.is_held()
     }
 
     fn is_obsolete(&self) -> bool {
-        self.stored.strong_count() == 0
+        Instant::now() >= self.expires
     }
 }
 
@@ -252,18 +252,20 @@ impl<'a> Batch<'a> {
         let own: Vec<usize> = (0..slots.len()).filter(|at| matches!(slots[*at], Slot::Own(_))).collect();
         assert_eq!(own.len(), originals.len(), "each own entry is decoded");
 
+        let expires = Instant::now() + RESULT_TTL;
         if originals.len() > 1
             && let Ok(converted) = call(&originals).await
         {
             for (at, object) in own.into_iter().zip(&converted) {
-                slots[at].end(Ok(object));
+                slots[at].end(Ok((object, expires)));
             }
             return;
         }
 
         for (at, original) in own.into_iter().zip(&originals) {
+            let expires = Instant::now() + RESULT_TTL;
             match call(std::slice::from_ref(original)).await {
-                Ok(converted) => slots[at].end(Ok(&converted[0])),
+                Ok(converted) => slots[at].end(Ok((&converted[0], expires))),
                 Err(status) => {
                     slots.truncate(at + 1);
                     slots[at].end(Err(status));
@@ -275,23 +277,24 @@ impl<'a> Batch<'a> {
 }
 
 impl Slot<'_> {
-    /// Ends an own slot, and tells the requests that wait for it.
-    fn end(&mut self, outcome: Result<&Value, Status>) {
+    /// Ends an own slot with an object and its expiry, and tells the requests that wait for it.
+    fn end(&mut self, outcome: Result<(&Value, Instant), Status>) {
         let Slot::Own(Own { stored, destination, .. }) = self else {
             unreachable!("only an own slot is converted")
         };
-        let outcome = outcome.map(|object| stored.with_value(form::converted_bytes(object)));
+        let outcome = outcome.map(|(object, expires)| Converted {
+            result: stored.with_value(form::converted_bytes(object)),
+            expires,
+        });
 
-        let cached = outcome
-            .clone()
-            .map(|result| (OVERHEAD + result.size(), Converted { stored: Arc::downgrade(stored), result }));
+        let cached = outcome.clone().map(|converted| (OVERHEAD + converted.result.size(), converted));
         match (std::mem::replace(destination, Destination::Nobody), cached) {
             (Destination::Claim(claim), Ok((bytes, converted))) => drop(claim.fill(bytes, converted)),
             (Destination::Claim(claim), Err(status)) => claim.fail(status),
             (Destination::Cache(cache, key), Ok((bytes, converted))) => cache.insert(key, bytes, converted),
             (Destination::Cache(..), Err(_)) | (Destination::Nobody, _) => {}
         }
-        *self = Slot::Ended(outcome);
+        *self = Slot::Ended(outcome.map(|converted| converted.result));
     }
 }
 
