@@ -1,5 +1,6 @@
 //! Open requests of one connection, each from its headers to the last byte of its response.
 
+use super::excess_headers::ExcessHeaders;
 use crate::server::{LongRunning, Response};
 use http::StatusCode;
 use parking_lot::Mutex;
@@ -20,6 +21,8 @@ struct Counts {
     unread: usize,
     /// Content-Length of the last request, if it has a body.
     body_length: Option<u64>,
+    /// Those of the request whose head hyper is parsing.
+    excess_headers: ExcessHeaders,
     /// Whether data of a [`LongRunning`] response may be unsent.
     may_pause: bool,
     /// Whether the connection was upgraded (101). No timeouts apply then.
@@ -44,6 +47,7 @@ impl InFlightRequests {
             long_running: 0,
             unread: 0,
             body_length: None,
+            excess_headers: ExcessHeaders::default(),
             may_pause: false,
             is_upgraded: false,
         };
@@ -76,6 +80,16 @@ impl InFlightRequests {
     /// Returns the Content-Length of the last request, if it has a body.
     pub(super) fn body_length(&self) -> Option<u64> {
         self.0.lock().body_length
+    }
+
+    /// Keeps the headers of the next request that hyper has not got.
+    pub(super) fn set_excess_headers(&self, headers: ExcessHeaders) {
+        self.0.lock().excess_headers = headers;
+    }
+
+    /// Returns those of the request that has just begun.
+    pub(super) fn take_excess_headers(&self) -> ExcessHeaders {
+        std::mem::take(&mut self.0.lock().excess_headers)
     }
 
     /// Records that the body of a request has been read completely.

@@ -6,6 +6,7 @@
 
 mod body;
 mod charged_body;
+mod excess_headers;
 mod in_flight;
 mod request_lines;
 mod target_rewriter;
@@ -18,6 +19,7 @@ use super::connection_drain::ConnectionDrain;
 use super::request_body::Source;
 use super::{ClientConnection, Handler, Response, ServeOptions, ShutdownPhases};
 use charged_body::charged;
+use excess_headers::HYPER_HEADERS_MAX;
 use futures_util::future::BoxFuture;
 use http::{HeaderValue, StatusCode, header};
 use hyper::body::Body;
@@ -32,9 +34,6 @@ use std::sync::Arc;
 use target_rewriter::TargetRewriter;
 use timeout_stream::TimeoutStream;
 use tokio::io::{AsyncRead, AsyncWrite};
-
-/// Maximum number of headers of a request. hyper allocates memory for all of them in each request.
-const HEADERS_MAX: usize = 1024;
 
 /// Reason why a connection has ended early.
 #[derive(Debug, thiserror::Error)]
@@ -65,7 +64,7 @@ pub(super) async fn serve(
     // The header read timeout of hyper is not set; see `TimeoutStream`.
     let connection = Builder::new()
         .max_buf_size(HEAD_LIST_MAX)
-        .max_headers(HEADERS_MAX)
+        .max_headers(HYPER_HEADERS_MAX)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
 
@@ -109,7 +108,10 @@ fn serve_request<H: Handler>(
     let mut request = request.map(|body| {
         if has_body { Some(Source::Http1(RequestBody::new(body, requests.clone()))) } else { None }
     });
-    let restored = target_rewriter::restore(&mut request).map_err(Rejection::from);
+    let excess = requests.take_excess_headers();
+    let restored = target_rewriter::restore(&mut request)
+        .and_then(|()| excess.append_to(request.headers_mut()))
+        .map_err(Rejection::from);
 
     // Here and not in the future, so that a rejected request is dropped before the next one is read.
     let memory = match restored.and_then(|()| begin_request(connection, &request)) {

@@ -1,7 +1,8 @@
-//! Rewrites the request lines of an HTTP/1.1 connection; all other bytes pass unchanged. Only hyper knows where a body
-//! ends, and a body must never be parsed as a request: a request line is expected only while no request is open, no body
-//! is unread, and hyper holds no part of the next request. Pipelined requests pass unchanged.
+//! Rewrites the request lines of an HTTP/1.1 connection, and takes out the [`ExcessHeaders`]; all other bytes pass unchanged.
+//! Only hyper knows where a body ends, and a body must never be parsed as a request: a request line is expected only while
+//! no request is open, no body is unread, and hyper holds no part of the next request. Pipelined requests pass unchanged.
 
+use super::excess_headers::{ExcessHeaders, PASSED_LINES};
 use super::in_flight::InFlightRequests;
 use crate::server::request_target::{HEAD_MAX, HEAD_SLACK, URI_MAX, escaped};
 use http::HeaderName;
@@ -18,19 +19,26 @@ pub(super) static HEADER: LazyLock<HeaderName> = LazyLock::new(|| {
 /// Bytes of the buffers between an upgraded connection and its backend.
 const UPGRADED_BYTES: usize = 256 * 1024;
 
+/// Maximum number of header lines. Over HTTP/2, where each counts as at least 32 bytes, no more fit into a head. A parsed
+/// header takes many times the memory of a short line.
+const HEADER_LINES_MAX: usize = HEAD_MAX / 32;
+
 /// Rewriter of the request lines of one connection.
 #[derive(Debug)]
 pub(super) struct RequestLines {
     requests: InFlightRequests,
-    /// Start of an incomplete request line.
+    /// Start of an incomplete request line, or of a header line that may bypass hyper.
     line: Vec<u8>,
+    /// Number of whole lines after the last request line, up to the end of its head.
+    header_lines: usize,
+    excess: ExcessHeaders,
     /// Number of requests begun when the last request line was passed on; `None` before the first.
     passed: Option<usize>,
     /// Number of bytes passed on after the headers of that request; `None` before their end.
     after_head: Option<u64>,
     /// The last bytes that were passed on.
     tail: [u8; 3],
-    /// Set after a request line that is too long. All later bytes are dropped.
+    /// Set after a head that is too large. All later bytes are dropped.
     is_over: bool,
     /// Bytes that have arrived between requests, and the number of requests before them.
     head: usize,
@@ -44,6 +52,8 @@ impl RequestLines {
         RequestLines {
             requests,
             line: Vec::new(),
+            header_lines: 0,
+            excess: ExcessHeaders::default(),
             passed: None,
             after_head: None,
             tail: [0; 3],
@@ -74,21 +84,40 @@ impl RequestLines {
         2 * self.largest_head + upgraded
     }
 
-    /// Consumes `bytes` if they pass unchanged, because no request line is expected.
+    /// Consumes `bytes` if they pass unchanged, because they don't begin within a head.
     pub(super) fn pass(&mut self, bytes: &[u8]) -> bool {
-        if self.is_over || self.is_expected() {
+        if self.is_over || self.is_in_headers() || self.is_expected() {
             return false;
         }
         self.count(bytes);
         true
     }
 
-    /// Rewrites `bytes`, which start or continue a request line, and appends the result to `out`.
+    /// Rewrites `bytes`, which start or continue a head, and appends the result to `out`.
     pub(super) fn rewrite(&mut self, mut bytes: &[u8], out: &mut Vec<u8>) {
         if self.is_over {
             return;
         }
 
+        out.reserve(bytes.len());
+        if !self.is_in_headers() {
+            bytes = self.request_line(bytes, out);
+        }
+        while !bytes.is_empty() && !self.is_over {
+            let (piece, rest) = if self.is_in_headers() { split_line(bytes) } else { (bytes, &[][..]) };
+            bytes = rest;
+
+            if self.is_in_headers() && self.header_lines >= PASSED_LINES {
+                self.late_header_line(piece, out);
+            } else {
+                out.extend_from_slice(piece);
+                self.count(piece);
+            }
+        }
+    }
+
+    /// Consumes `bytes` up to the end of the request line, and returns the rest.
+    fn request_line<'a>(&mut self, mut bytes: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
         if self.line.is_empty() {
             // Empty lines may come before a request (RFC 9112, section 2.2).
             let begin = bytes.iter().position(|byte| !b"\r\n".contains(byte)).unwrap_or(bytes.len());
@@ -96,31 +125,62 @@ impl RequestLines {
             bytes = &bytes[begin..];
         }
 
-        let end = bytes.iter().position(|byte| *byte == b'\n');
-        let (line, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
-        self.line.extend_from_slice(line);
+        let (piece, rest) = split_line(bytes);
+        self.line.extend_from_slice(piece);
 
         if self.line.len() > HEAD_MAX + HEAD_SLACK {
-            self.line = Vec::new();
-            self.is_over = true;
+            // A placeholder, to which the response belongs.
+            out.extend_from_slice(b"GET / HTTP/1.1\r\n");
+            self.end_as_too_large(out);
+        } else if piece.ends_with(b"\n") {
+            let line = std::mem::take(&mut self.line);
+            out.extend_from_slice(&rewrite_line(&line).unwrap_or(line));
 
-            // Placeholder request, which gets a 431 response.
-            let placeholder = format!("GET / HTTP/1.1\r\nconnection: close\r\n{}:\r\n\r\n", HEADER.as_str());
-            out.extend_from_slice(placeholder.as_bytes());
+            self.passed = Some(self.requests.begun());
+            self.header_lines = 0;
+            self.after_head = None;
+            self.tail = *b"\0\0\n";
+        }
+        rest
+    }
+
+    /// Consumes a part of a line after the first [`PASSED_LINES`].
+    fn late_header_line(&mut self, piece: &[u8], out: &mut Vec<u8>) {
+        self.line.extend_from_slice(piece);
+        if self.line.len() + self.excess.bytes() > HEAD_MAX + HEAD_SLACK
+            || self.header_lines > HEADER_LINES_MAX
+        {
+            self.end_as_too_large(out);
             return;
         }
-        if end.is_none() {
+        if !piece.ends_with(b"\n") {
             return;
         }
 
         let line = std::mem::take(&mut self.line);
-        self.passed = Some(self.requests.begun());
-        out.extend_from_slice(&rewrite_line(&line).unwrap_or(line));
-        out.extend_from_slice(rest);
+        if self.excess.try_add(&line) {
+            self.header_lines += 1;
+            return;
+        }
 
-        self.after_head = None;
-        self.tail = *b"\0\0\n";
-        self.count(rest);
+        out.extend_from_slice(&line);
+        self.count(&line);
+        if !self.is_in_headers() {
+            self.requests.set_excess_headers(std::mem::take(&mut self.excess));
+        }
+    }
+
+    /// Ends the head so that its request gets 431, and is the last.
+    fn end_as_too_large(&mut self, out: &mut Vec<u8>) {
+        self.line = Vec::new();
+        self.excess = ExcessHeaders::default();
+        self.is_over = true;
+        out.extend_from_slice(format!("connection: close\r\n{}:\r\n\r\n", HEADER.as_str()).as_bytes());
+    }
+
+    /// Returns whether the next byte belongs to the headers after the last request line, or to their end.
+    fn is_in_headers(&self) -> bool {
+        self.passed.is_some() && self.after_head.is_none()
     }
 
     /// Returns whether the next byte belongs to a request line.
@@ -146,24 +206,25 @@ impl RequestLines {
         self.tail.ends_with(b"\n\n") || self.tail.ends_with(b"\n\r\n")
     }
 
-    /// Updates `after_head` and `tail` with bytes that are passed on.
-    fn count(&mut self, mut bytes: &[u8]) {
-        while !bytes.is_empty() {
-            let line_end = if self.after_head.is_none() { memchr::memchr(b'\n', bytes) } else { None };
-            let (piece, rest) = bytes.split_at(line_end.map_or(bytes.len(), |end| end + 1));
-            bytes = rest;
+    /// Records bytes that are passed on. Within a head, they have one line at most.
+    fn count(&mut self, bytes: &[u8]) {
+        for byte in &bytes[bytes.len().saturating_sub(self.tail.len())..] {
+            self.tail = [self.tail[1], self.tail[2], *byte];
+        }
 
-            for byte in &piece[piece.len().saturating_sub(self.tail.len())..] {
-                self.tail = [self.tail[1], self.tail[2], *byte];
-            }
-
-            if let Some(after_head) = &mut self.after_head {
-                *after_head += piece.len() as u64;
-            } else if self.ends_with_empty_line() {
-                self.after_head = Some(0);
-            }
+        if let Some(after_head) = &mut self.after_head {
+            *after_head += bytes.len() as u64;
+        } else if self.ends_with_empty_line() {
+            self.after_head = Some(0);
+        } else if bytes.ends_with(b"\n") {
+            self.header_lines += 1;
         }
     }
+}
+
+/// Splits `bytes` after the end of their first line, or at their end.
+fn split_line(bytes: &[u8]) -> (&[u8], &[u8]) {
+    bytes.split_at(memchr::memchr(b'\n', bytes).map_or(bytes.len(), |end| end + 1))
 }
 
 /// Rewrites a request line whose target `http::Uri` can't hold: escapes the target, or moves a longer one to a header.
@@ -248,6 +309,23 @@ mod tests {
         let (first, second) = target.split_at(1000);
         let head = rewritten(&mut lines, &["GET ", first, second, " HTTP/1.1\r\nhost: x\r\n\r\n"]);
         assert_eq!(head, format!("GET / HTTP/1.1\r\n{}: {target}\r\nhost: x\r\n\r\n", HEADER.as_str()));
+    }
+
+    #[test]
+    fn hyper_gets_the_late_headers_on_which_it_acts_however_they_arrive() {
+        let early = format!("POST / HTTP/1.1\r\n{}", "a: 1\r\n".repeat(PASSED_LINES));
+        let sent = format!("{early}A:\t2 \r\nContent-Length: 5\r\nb:\na: 3\r\nno header\r\n\r\nc: 4\n");
+
+        for length in [1, 7, sent.len()] {
+            let requests = InFlightRequests::new();
+            let pieces = sent.as_bytes().chunks(length).map(|piece| std::str::from_utf8(piece).unwrap());
+            let passed = rewritten(&mut RequestLines::new(requests.clone()), &pieces.collect::<Vec<_>>());
+            assert!(passed == format!("{early}Content-Length: 5\r\nno header\r\n\r\nc: 4\n"), "{length}");
+
+            let mut headers = http::HeaderMap::new();
+            requests.take_excess_headers().append_to(&mut headers).unwrap();
+            assert_eq!(format!("{headers:?}"), r#"{"a": "2", "a": "3", "b": ""}"#);
+        }
     }
 
     #[test]

@@ -17,9 +17,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Moves a long target from its header to the extension [`LongTarget`].
 pub(super) fn restore<B>(request: &mut http::Request<B>) -> Result<(), TooLarge> {
-    match request.headers_mut().remove(&*HEADER) {
-        Some(target) if target.is_empty() => Err(TooLarge),
+    let values = request.headers().get_all(&*HEADER);
+    match values.iter().next_back().cloned() {
+        // The mark follows the long target, if the request has one.
+        Some(mark) if mark.is_empty() => Err(TooLarge),
         Some(target) => {
+            request.headers_mut().remove(&*HEADER);
             request.extensions_mut().insert(LongTarget(target));
             Ok(())
         }

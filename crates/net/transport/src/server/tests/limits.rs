@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use http_body_util::{BodyExt, Empty};
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, split};
 use tokio::time::{Instant, sleep, timeout};
 
 const VERSIONS: [Version; 2] = [Version::HTTP_11, Version::HTTP_2];
@@ -85,19 +85,59 @@ async fn survives_pauses(version: Version, response: Response, pause: Duration) 
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_http1_is_limited_to_1024_headers() {
-    for (version, headers) in [(Version::HTTP_11, 1024), (Version::HTTP_2, 2000)] {
+async fn request_may_have_as_many_headers_as_for_kube_apiserver() {
+    for version in VERSIONS {
         let (mut server, mut client) = connect(version, Connections::default()).await;
-        let pending = client.get(headers);
-        let call = server.call().await;
-        assert_eq!(call.request.headers().len(), headers);
+        for headers in [1, 1025, 16_384, 1] {
+            let pending = client.get(headers);
+            let call = server.call().await;
+            assert_eq!(call.request.headers().len(), headers);
 
-        call.respond(response::empty(200));
-        assert_eq!(pending.await.unwrap().status(), 200);
+            call.respond(response::empty(200));
+            assert_eq!(pending.await.unwrap().status(), 200);
+            settle().await;
+        }
     }
+}
 
-    let (_server, mut client) = connect(Version::HTTP_11, Connections::default()).await;
-    assert_eq!(client.get(1025).await.unwrap().status(), 431);
+/// Returns the status line of the response to an HTTP/1.1 request with these header lines and a body.
+async fn status_with(target: &str, lines: String) -> String {
+    let (mut server, socket) = Server::start_with(Version::HTTP_11, Connections::default());
+    let (reader, mut writer) = split(socket);
+    let request = format!("POST {target} HTTP/1.1\r\n{lines}content-length: 4\r\n\r\nbody");
+
+    let exchange = async {
+        // The server may close the connection before it has read everything.
+        writer.write_all(request.as_bytes()).await.ok();
+        if let Some(Call { request, response: reply }) = server.calls.recv().await {
+            assert_eq!(request.into_body().collect().await.unwrap().to_bytes(), "body");
+            reply.send(response::empty(200)).ok();
+        }
+    };
+    let mut lines = BufReader::new(reader).lines();
+    tokio::join!(exchange, lines.next_line()).1.unwrap().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn http1_head_may_have_32768_headers_and_1_mib() {
+    let long_target = format!("/{}", "x".repeat(70_000));
+    let large = format!("a: {}\r\n", "x".repeat(600_000));
+    let short = |count: usize| "a: 1\r\n".repeat(count);
+
+    for (target, lines, status) in [
+        ("/", short(32_767), "200"),
+        ("/", short(32_768), "431"),
+        ("/", (0..30_000).map(|number| format!("x-{number}: 1\r\n")).collect(), "431"),
+        (long_target.as_str(), short(2000) + &large, "200"),
+        (long_target.as_str(), short(2000) + &large + &large, "431"),
+        ("/", large.clone() + &short(2000) + &large, "431"),
+        ("/", short(2000) + "content-length : 0\r\n", "400"),
+        ("/", short(2000) + " folded: 1\r\n", "400"),
+    ] {
+        let length = lines.len();
+        let line = status_with(target, lines).await;
+        assert!(line.contains(status), "{length} bytes: {line}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
