@@ -94,6 +94,41 @@ async fn end_of_stdin_and_terminal_sizes(cluster: Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn websockets_close_cleanly_for_a_client_and_at_a_shutdown() {
+    everywhere(clean_ends).await;
+}
+
+async fn clean_ends(cluster: Cluster) {
+    let exec = format!("{EXEC}?command=cat&stdin=true&stdout=true");
+    let mut open_sockets = Vec::new();
+    for (path, protocol) in [
+        (exec.as_str(), "v5.channel.k8s.io"),
+        ("/api/v1/namespaces/default/pods/p/portforward", "SPDY/3.1+portforward.k8s.io"),
+    ] {
+        let mut socket = open(&cluster, path, protocol).await.unwrap();
+        socket.close(None).await.unwrap();
+        close_code(&mut socket).await;
+        open_sockets.push(open(&cluster, path, protocol).await.unwrap());
+    }
+
+    let closed = async {
+        for mut socket in open_sockets {
+            assert_eq!(close_code(&mut socket).await, Some(1001));
+        }
+    };
+    tokio::join!(cluster.server.stop(), closed);
+}
+
+/// Skips the messages before the Close frame.
+async fn close_code(socket: &mut Socket) -> Option<u16> {
+    loop {
+        if let Message::Close(frame) = socket.next().await.unwrap().unwrap() {
+            return frame.map(|frame| frame.code.into());
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn gate_decides_whether_a_kubelet_gets_websockets() {
     for (is_enabled, upgrade) in
         [(true, "websocket v5.channel.k8s.io"), (false, "SPDY/3.1 v4.channel.k8s.io")]

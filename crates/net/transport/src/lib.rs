@@ -38,6 +38,7 @@ pub mod response {
 /// WebSocket handshake and messages.
 pub mod websocket {
     pub use crate::server::websocket::{
-        WebSocket, accept, asks_upgrade, end, is_wanted, open, protocols, send, takeover,
+        FromClient, Takeover, ToClient, accept, asks_upgrade, end, is_wanted, open, protocols, receive, send,
+        takeover,
     };
 }

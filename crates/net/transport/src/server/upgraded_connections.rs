@@ -4,8 +4,13 @@ use super::Response;
 use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+
+/// Time in which a connection can end cleanly after the server has stopped.
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Tasks of the upgraded connections of a server. They end when the server stops.
 #[derive(Clone, Debug, Default)]
@@ -19,7 +24,7 @@ pub struct UpgradedConnections {
 pub struct UpgradedConnection(Arc<Mutex<Vec<Box<dyn Send>>>>);
 
 impl UpgradedConnections {
-    /// Creates the set. Its connections run in `tasks` until `stop` is cancelled.
+    /// Creates the set. Its connections run in `tasks` until a moment after `stop` is cancelled.
     pub fn new(tasks: &TaskTracker, stop: &CancellationToken) -> UpgradedConnections {
         UpgradedConnections { tasks: tasks.clone(), stop: stop.clone() }
     }
@@ -36,9 +41,13 @@ impl UpgradedConnections {
         response.extensions_mut().insert(open.clone());
 
         self.tasks.spawn(async move {
+            let overdue = async {
+                stop.cancelled().await;
+                sleep(STOP_TIMEOUT).await;
+            };
             tokio::select! {
                 () = connection => {}
-                () = stop.cancelled() => {}
+                () = overdue => {}
             }
             drop(open);
         });

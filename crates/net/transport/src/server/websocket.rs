@@ -1,13 +1,15 @@
 //! WebSocket connections of clients (RFC 6455): the handshake, and bodies sent as messages.
 //!
 //! ```text
-//! is_wanted > accept (101) > open > messages > end
+//! is_wanted > takeover, accept (101) > open > messages > end
 //! ```
-//! Subprotocols are implemented by the callers.
+//! Subprotocols are implemented by the callers. Every WebSocket that is opened has to reach [`end`]. Its code is 1000 only
+//! if nothing was cut short, because clients take that for success.
 
 use super::{BodyError, Response, response};
 use aws_lc_rs::digest;
 use bytes::Bytes;
+use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
 use http::header::{self, HeaderMap, HeaderValue};
 use http::request::Parts;
@@ -23,9 +25,13 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
+use tokio_util::sync::CancellationToken;
 
-/// Upgraded client connection.
-pub type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+/// Sending half of a WebSocket.
+pub type ToClient = SplitSink<WebSocket, Message>;
+/// Receiving half of a WebSocket.
+pub type FromClient = SplitStream<WebSocket>;
 
 /// GUID that the server appends to the key of the client (RFC 6455, section 4.2.2).
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -35,6 +41,26 @@ const MESSAGE_MAX: usize = 32 * 1024 * 1024;
 const READ_BUFFER_SIZE: usize = 16 * 1024;
 /// Maximum duration of the closing handshake.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Connection of a request that asks for an upgrade.
+#[derive(Clone, Debug)]
+pub struct Takeover {
+    /// Resolves after the 101 response.
+    pub upgrade: OnUpgrade,
+    /// Cancelled when the server stops. The connection then has a moment to end cleanly.
+    pub stop: CancellationToken,
+}
+
+impl Takeover {
+    /// Runs an exchange of messages until it ends or the server stops. Returns the code for [`end`].
+    pub async fn until_stop(&self, exchange: impl Future<Output = CloseCode>) -> CloseCode {
+        tokio::select! {
+            biased;
+            code = exchange => code,
+            () = self.stop.cancelled() => CloseCode::Away,
+        }
+    }
+}
 
 /// Returns whether the client requests a protocol upgrade.
 pub fn asks_upgrade(headers: &HeaderMap) -> bool {
@@ -59,12 +85,12 @@ pub fn protocols(headers: &HeaderMap) -> Vec<String> {
     offered.map(|protocol| protocol.trim().to_owned()).collect()
 }
 
-/// Returns the future of the upgraded connection, which resolves after the 101 response.
+/// Returns the connection of a request, for its upgrade.
 ///
 /// # Errors
 /// 500 over HTTP/2, where all requests share the connection.
-pub fn takeover(head: &Parts) -> Result<OnUpgrade, Status> {
-    let takeover = head.extensions.get::<OnUpgrade>().cloned();
+pub fn takeover(head: &Parts) -> Result<Takeover, Status> {
+    let takeover = head.extensions.get::<Takeover>().cloned();
     takeover.ok_or_else(|| Status::unclassified("the connection can't be upgraded to another protocol"))
 }
 
@@ -97,8 +123,8 @@ pub fn accept(headers: &HeaderMap, protocol: &str) -> Result<Response, Status> {
 }
 
 /// Waits for the upgrade and returns the WebSocket; `None` if the upgrade fails.
-pub async fn open(client: OnUpgrade) -> Option<WebSocket> {
-    let upgraded = match client.await {
+pub async fn open(client: &Takeover) -> Option<(ToClient, FromClient)> {
+    let upgraded = match client.upgrade.clone().await {
         Ok(upgraded) => upgraded,
         Err(error) => {
             tracing::debug!(%error, "WebSocket upgrade failed; closing the connection");
@@ -111,51 +137,84 @@ pub async fn open(client: OnUpgrade) -> Option<WebSocket> {
         .write_buffer_size(0)
         .max_message_size(Some(MESSAGE_MAX))
         .max_frame_size(Some(MESSAGE_MAX));
-    Some(WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await)
+    Some(WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await.split())
 }
 
-/// Sends each frame of a body as one message, until the body ends or the client disconnects.
+/// Waits for the next message, which may be a ping or a pong. Safe to cancel.
+///
+/// # Errors
+/// The code for [`end`], once the client has closed, disconnected, or broken the protocol.
+pub async fn receive(from_client: &mut FromClient) -> Result<Message, CloseCode> {
+    match from_client.next().await {
+        Some(Ok(Message::Close(_))) | None => Err(CloseCode::Normal),
+        Some(Ok(message)) => Ok(message),
+        Some(Err(Error::Capacity(_))) => Err(CloseCode::Size),
+        Some(Err(Error::Utf8(_))) => Err(CloseCode::Invalid),
+        Some(Err(Error::Protocol(_))) => Err(CloseCode::Protocol),
+        Some(Err(_)) => Err(CloseCode::Error),
+    }
+}
+
+/// Sends each frame of a body as one message, until the body ends, the client closes, or the server stops.
 pub async fn send(
-    client: OnUpgrade,
+    client: Takeover,
     first: Option<Message>,
-    mut body: impl Body<Data = Bytes, Error = BodyError> + Unpin,
+    body: impl Body<Data = Bytes, Error = BodyError> + Unpin,
     message: impl Fn(Bytes) -> Message,
 ) {
-    let Some(client) = open(client).await else { return };
-    let (mut to_client, mut from_client) = client.split();
+    let Some((mut to_client, mut from_client)) = open(&client).await else { return };
 
+    // It owns the body, which is thus dropped before the closing handshake.
     let sending = async {
+        let mut body = body;
         if let Some(first) = first {
             to_client.send(first).await?;
         }
-        while let Some(Ok(frame)) = body.frame().await {
+        while let Some(frame) = body.frame().await {
+            let Ok(frame) = frame else { return Ok(CloseCode::Error) };
             if let Ok(bytes) = frame.into_data() {
                 to_client.send(message(bytes)).await?;
             }
         }
-        Ok::<_, Error>(())
+        Ok::<_, Error>(CloseCode::Normal)
     };
 
-    // Messages of the client are ignored, but the body is dropped when the client disconnects.
-    let listening = async { while let Some(Ok(_)) = from_client.next().await {} };
-    tokio::select! {
-        sent = sending => if let Err(error) = sent {
-            tracing::debug!(%error, "WebSocket send failed; closing the connection");
-        },
-        () = listening => {}
-    }
+    // Messages of the client are ignored.
+    let listening = async {
+        loop {
+            if let Err(code) = receive(&mut from_client).await {
+                return code;
+            }
+        }
+    };
 
-    if let Ok(client) = to_client.reunite(from_client) {
-        end(client).await;
-    }
+    let exchange = async {
+        tokio::select! {
+            sent = sending => sent.unwrap_or_else(|error| {
+                tracing::debug!(%error, "WebSocket send failed; closing the connection");
+                CloseCode::Error
+            }),
+            code = listening => code,
+        }
+    };
+    let code = client.until_stop(exchange).await;
+    end(to_client, from_client, code).await;
 }
 
-/// Closes the WebSocket and waits for the client to close it too: unread data would be lost otherwise.
-pub async fn end(mut client: WebSocket) {
-    let normal = CloseFrame { code: CloseCode::Normal, reason: Utf8Bytes::default() };
+/// Sends a Close frame with `code`, or answers that of the client. Then waits for the client's: unread data would be lost
+/// otherwise.
+///
+/// # Panics
+/// If the halves belong to different WebSockets.
+pub async fn end(to_client: ToClient, from_client: FromClient, code: CloseCode) {
+    let mut client = to_client.reunite(from_client).expect("the halves are those of one WebSocket");
     let closing = async {
-        client.close(Some(normal)).await?;
+        // After the client's Close frame, the answer is queued already, and no other frame may be sent.
+        if client.close(Some(CloseFrame { code, reason: Utf8Bytes::default() })).await.is_err() {
+            client.flush().await?;
+        }
         while let Some(Ok(_)) = client.next().await {}
+        // This also sends what TLS has buffered. The WebSocket does not flush that after its answer.
         client.get_mut().shutdown().await?;
         Ok::<_, Error>(())
     };

@@ -17,6 +17,7 @@ pub(super) use body::RequestBody;
 use super::connection::{HEAD_LIST_MAX, Rejection, begin_request, respond};
 use super::connection_drain::ConnectionDrain;
 use super::request_body::Source;
+use super::websocket::Takeover;
 use super::{ClientConnection, Handler, Response, ServeOptions, ShutdownPhases};
 use charged_body::charged;
 use excess_headers::HYPER_HEADERS_MAX;
@@ -25,6 +26,7 @@ use http::{HeaderValue, StatusCode, header};
 use hyper::body::Body;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
+use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use in_flight::InFlightRequests;
 use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory};
@@ -108,6 +110,10 @@ fn serve_request<H: Handler>(
     let mut request = request.map(|body| {
         if has_body { Some(Source::Http1(RequestBody::new(body, requests.clone()))) } else { None }
     });
+    if let Some(upgrade) = request.extensions().get::<OnUpgrade>().cloned() {
+        request.extensions_mut().insert(Takeover { upgrade, stop: phases.close.clone() });
+    }
+
     let excess = requests.take_excess_headers();
     let restored = target_rewriter::restore(&mut request)
         .and_then(|()| excess.append_to(request.headers_mut()))

@@ -1,6 +1,7 @@
 //! A connection in memory, whose requests the test responds to.
 
 mod limits;
+mod websockets;
 
 use super::{
     Body, BodyError, ClientConnection, Handler, Incoming, LongRunning, Response, ServeOptions,

@@ -8,9 +8,9 @@ use crate::server::Server;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use hyper::body::Incoming;
-use hyper::upgrade::OnUpgrade;
 use pintle_context::Received;
 use pintle_meta::{Reason, Status};
+use pintle_transport::websocket::Takeover;
 use pintle_transport::{Body, LongTarget, Response, response, websocket};
 
 /// Returns the request for the other server, without a user, and the client's connection if it is to be upgraded.
@@ -21,7 +21,7 @@ use pintle_transport::{Body, LongTarget, Response, response, websocket};
 pub(super) fn request(
     server: &Server,
     received: Received,
-) -> Result<(http::Request<Body>, Option<OnUpgrade>), Status> {
+) -> Result<(http::Request<Body>, Option<Takeover>), Status> {
     if received.info.path.split('/').any(|segment| matches!(segment, "." | "..")) {
         return Err(Status::bad_request("the path must not contain . or .."));
     }
@@ -65,7 +65,7 @@ pub(super) fn request(
 /// Those of a failed upgrade.
 pub(super) fn response(
     server: &Server,
-    client: Option<OnUpgrade>,
+    client: Option<Takeover>,
     response: http::Response<Incoming>,
 ) -> Result<Response, Status> {
     let is_redirect = response.status().is_redirection() && response.headers().contains_key(header::LOCATION);

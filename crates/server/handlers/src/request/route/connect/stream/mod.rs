@@ -9,6 +9,7 @@
 
 mod copy;
 mod exec_status;
+mod frames;
 mod session;
 mod spdy_tunnel;
 
@@ -22,6 +23,7 @@ use hyper::body::Incoming;
 use pintle_auth::{Attributes, Decision};
 use pintle_config::Gate;
 use pintle_meta::{GroupResource, Object, Status, Value};
+use pintle_transport::websocket::Takeover;
 use pintle_transport::{Backend, Response, SPDY_PROTOCOL, Unreachable, response, websocket};
 
 /// Option names, and the query parameters of the kubelet for them.
@@ -191,14 +193,27 @@ impl Connect {
 /// (CVE-2018-1002105).
 pub(in crate::request::route) fn join(
     server: &Server,
-    client: hyper::upgrade::OnUpgrade,
+    client: Takeover,
+    response: http::Response<Incoming>,
+) -> Result<Response, Status> {
+    join_until(server, client, response, std::future::pending())
+}
+
+/// Like [`join`], but closes both connections when `end` completes.
+pub(in crate::request::route) fn join_until(
+    server: &Server,
+    client: Takeover,
     mut response: http::Response<Incoming>,
+    end: impl Future<Output = ()> + Send + 'static,
 ) -> Result<Response, Status> {
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         return rejected(response);
     }
 
+    let protocol = response.headers().get(header::UPGRADE);
+    let is_websocket =
+        protocol.is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"));
     let backend = hyper::upgrade::on(&mut response);
     let accepted = response.map(|_| response::whole(Bytes::new()));
-    Ok(server.network.upgraded_connections.serve(accepted, copy::between(client, backend)))
+    Ok(server.network.upgraded_connections.serve(accepted, copy::between(client, backend, is_websocket, end)))
 }

@@ -12,14 +12,13 @@ use super::copy::{BUFFER, CLOSE_TIMEOUT, IdleTimer};
 use super::{STREAM_PROTOCOL, Upgrade, exec_status};
 use crate::server::Server;
 use bytes::{BufMut, Bytes, BytesMut};
-use futures_util::stream::{SplitSink, SplitStream};
-use futures_util::{SinkExt, StreamExt};
+use futures_util::SinkExt;
 use http::{StatusCode, Uri};
-use hyper::upgrade::{OnUpgrade, Upgraded};
+use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use pintle_meta::value::to_json;
 use pintle_meta::{Status, Value};
-use pintle_transport::websocket::WebSocket;
+use pintle_transport::websocket::{FromClient, Takeover, ToClient};
 use pintle_transport::{Response, SpdyFrame, SpdyReader, SpdyWriter, websocket};
 use std::io;
 use std::sync::Arc;
@@ -28,6 +27,7 @@ use tokio::io::{ReadHalf, WriteHalf, split};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 /// WebSocket subprotocol of the client.
 pub(super) const PROTOCOL: &str = "v5.channel.k8s.io";
@@ -51,8 +51,6 @@ const STATUS_MAX: usize = 64 * 1024;
 /// Maximum number of queued pings while the kubelet reads nothing. Further pings are ignored.
 const PINGS_MAX: usize = 8;
 
-type ToClient = SplitSink<WebSocket, Message>;
-type FromClient = SplitStream<WebSocket>;
 type ToKubelet = SpdyWriter<WriteHalf<TokioIo<Upgraded>>>;
 type FromKubelet = SpdyReader<ReadHalf<TokioIo<Upgraded>>>;
 
@@ -61,6 +59,14 @@ type FromKubelet = SpdyReader<ReadHalf<TokioIo<Upgraded>>>;
 struct Stream {
     number: u32,
     channel: u8,
+}
+
+/// How a session ends.
+enum End {
+    /// With this Status for the client, and a normal closure.
+    Status(Value),
+    /// Without a Status.
+    Close(CloseCode),
 }
 
 impl Connect {
@@ -95,39 +101,44 @@ impl Connect {
     }
 }
 
-async fn run(server: Arc<Server>, client: OnUpgrade, upgrade: Upgrade, streams: Vec<Stream>) {
-    let Some(client) = websocket::open(client).await else { return };
-    let (mut to_client, mut from_client) = client.split();
+async fn run(server: Arc<Server>, client: Takeover, upgrade: Upgrade, streams: Vec<Stream>) {
+    let Some((mut to_client, mut from_client)) = websocket::open(&client).await else { return };
+    let code =
+        client.until_stop(exchange(&server, &mut to_client, &mut from_client, upgrade, &streams)).await;
+    websocket::end(to_client, from_client, code).await;
+}
 
+/// Exchanges all messages of a session. Returns the code with which its WebSocket closes.
+async fn exchange(
+    server: &Server,
+    to_client: &mut ToClient,
+    from_client: &mut FromClient,
+    upgrade: Upgrade,
+    streams: &[Stream],
+) -> CloseCode {
     // An empty message signals that the connection is open: on the first output channel, or on the error
     // channel if there is none.
     let outputs = streams.iter().map(|stream| stream.channel);
     let first = outputs.filter(|channel| matches!(*channel, STDOUT | STDERR)).min().unwrap_or(ERROR);
     let greeting = Message::Binary(Bytes::from(vec![first]));
     if to_client.send(greeting).await.is_err() {
-        return;
+        return CloseCode::Error;
     }
 
     // The client is not read meanwhile, so it may have disconnected.
-    let connected = match timeout(UPGRADE_TIMEOUT, connect(&server, upgrade)).await {
-        Ok(connected) => connected,
-        Err(late) => Err(exec_status::internal(format!("error sending request: {late}"))),
-    };
-    let outcome = match connected {
-        Ok(kubelet) => copy_streams(&mut to_client, &mut from_client, kubelet, &streams).await,
-        Err(outcome) => Some(outcome),
+    let end = match timeout(UPGRADE_TIMEOUT, connect(server, upgrade)).await {
+        Ok(Ok(kubelet)) => copy_streams(to_client, from_client, kubelet, streams).await,
+        Ok(Err(status)) => End::Status(status),
+        Err(late) => End::Status(exec_status::internal(format!("error sending request: {late}"))),
     };
 
-    if let Some(outcome) = outcome {
-        let message = [&[ERROR][..], &to_json(&outcome)].concat();
-        let sent = timeout(CLOSE_TIMEOUT, to_client.send(Message::Binary(message.into()))).await;
-        if !matches!(sent, Ok(Ok(()))) {
-            return;
-        }
-    }
-
-    if let Ok(client) = to_client.reunite(from_client) {
-        websocket::end(client).await;
+    let message = match end {
+        End::Status(status) => [&[ERROR][..], &to_json(&status)].concat(),
+        End::Close(code) => return code,
+    };
+    match timeout(CLOSE_TIMEOUT, to_client.send(Message::Binary(message.into()))).await {
+        Ok(Ok(())) => CloseCode::Normal,
+        Ok(Err(_)) | Err(_) => CloseCode::Error,
     }
 }
 
@@ -150,31 +161,33 @@ async fn connect(server: &Server, upgrade: Upgrade) -> Result<TokioIo<Upgraded>,
     upgraded.map(TokioIo::new).map_err(exec_status::internal)
 }
 
-/// Copies data in both directions. Returns the final Status, or `None` if the client disconnects first.
+/// Copies data in both directions.
 async fn copy_streams(
     to_client: &mut ToClient,
     from_client: &mut FromClient,
     kubelet: TokioIo<Upgraded>,
     streams: &[Stream],
-) -> Option<Value> {
+) -> End {
     let (from_kubelet, to_kubelet) = split(kubelet);
     let mut from_kubelet = SpdyReader::new(from_kubelet);
     let mut to_kubelet = match SpdyWriter::new(to_kubelet) {
         Ok(writer) => writer,
-        Err(error) => return Some(exec_status::internal(error)),
+        Err(error) => return End::Status(exec_status::internal(error)),
     };
 
     let opening = timeout(OPEN_TIMEOUT, open(&mut from_kubelet, &mut to_kubelet, streams)).await;
     if let Err(error) = opening.unwrap_or_else(|late| Err(late.into())) {
-        return Some(exec_status::internal(error));
+        return End::Status(exec_status::internal(error));
     }
 
     let idle = IdleTimer::new();
     let (pings, pinged) = channel(PINGS_MAX);
     tokio::select! {
-        () = copy_input(from_client, to_kubelet, streams, pinged, &idle) => None,
-        outcome = copy_output(from_kubelet, to_client, streams, &pings, &idle) => outcome,
-        () = idle.expired() => None,
+        code = copy_input(from_client, to_kubelet, streams, pinged, &idle) => End::Close(code),
+        status = copy_output(from_kubelet, to_client, streams, &pings, &idle) => {
+            status.map_or(End::Close(CloseCode::Error), End::Status)
+        }
+        () = idle.expired() => End::Close(CloseCode::Away),
     }
 }
 
@@ -218,25 +231,25 @@ async fn copy_input(
     streams: &[Stream],
     mut pinged: Receiver<u32>,
     idle: &IdleTimer,
-) {
+) -> CloseCode {
     let mut inputs: Vec<Stream> =
         streams.iter().filter(|stream| matches!(stream.channel, STDIN | RESIZE)).copied().collect();
 
     loop {
         let written = tokio::select! {
-            message = from_client.next() => {
+            message = websocket::receive(from_client) => {
                 idle.reset();
                 let bytes = match message {
-                    Some(Ok(Message::Binary(bytes))) => bytes,
-                    Some(Ok(Message::Text(text))) => text.into(),
-                    Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => continue,
-                    Some(Ok(Message::Close(_)) | Err(_)) | None => return,
+                    Ok(Message::Binary(bytes)) => bytes,
+                    Ok(Message::Text(text)) => text.into(),
+                    Ok(_) => continue,
+                    Err(code) => return code,
                 };
                 match bytes.split_first() {
                     None => Ok(()),
                     Some((&CLOSE, &[channel])) => close(&mut to_kubelet, &mut inputs, channel).await,
                     // A close message without exactly one channel is a protocol error.
-                    Some((&CLOSE, _)) => return,
+                    Some((&CLOSE, _)) => return CloseCode::Protocol,
                     Some((channel, bytes)) => send_input(&mut to_kubelet, &inputs, *channel, bytes).await,
                 }
             }

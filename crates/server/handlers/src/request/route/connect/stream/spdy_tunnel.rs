@@ -5,14 +5,16 @@ use super::super::backend_response::rejected;
 use super::STREAM_PROTOCOL;
 use super::copy::{self, BUFFER, IdleTimer};
 use bytes::BytesMut;
-use futures_util::{SinkExt, StreamExt};
+use futures_util::SinkExt;
 use http::header::{self, HeaderName};
 use http::{StatusCode, Uri};
 use hyper::upgrade::OnUpgrade;
 use pintle_meta::Status;
+use pintle_transport::websocket::{FromClient, Takeover, ToClient};
 use pintle_transport::{Response, websocket};
 use tokio::io::{AsyncReadExt, split};
 use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 /// Headers of the WebSocket handshake.
 pub(super) const HEADERS: [HeaderName; 4] = [
@@ -51,26 +53,37 @@ impl Connect {
         let accepted = websocket::accept(&self.head.headers, &protocol)?;
 
         let backend = hyper::upgrade::on(&mut response);
-        Ok(self.server.network.upgraded_connections.serve(accepted, copy_tunnel(client, backend)))
+        Ok(self.server.network.upgraded_connections.serve(accepted, run(client, backend)))
     }
 }
 
-/// Copies the payload of client messages to the kubelet, and its data back as messages, until one side ends.
-async fn copy_tunnel(client: OnUpgrade, backend: OnUpgrade) {
-    let (client, backend) = tokio::join!(websocket::open(client), copy::upgraded(backend));
-    let Some(client) = client else { return };
-    let Some(backend) = backend else { return };
+async fn run(client: Takeover, backend: OnUpgrade) {
+    let Some((mut to_client, mut from_client)) = websocket::open(&client).await else { return };
+    let code = client.until_stop(copy_tunnel(&mut to_client, &mut from_client, backend)).await;
+    websocket::end(to_client, from_client, code).await;
+}
 
-    let (mut to_client, mut from_client) = client.split();
+/// Copies the payload of client messages to the kubelet, and its data back as messages, until one side ends.
+async fn copy_tunnel(
+    to_client: &mut ToClient,
+    from_client: &mut FromClient,
+    backend: OnUpgrade,
+) -> CloseCode {
+    let Some(backend) = copy::upgraded(backend).await else { return CloseCode::Error };
     let (mut from_backend, mut to_backend) = split(backend);
     let idle = IdleTimer::new();
 
     let up = async {
-        while let Some(Ok(message)) = from_client.next().await {
+        loop {
+            let message = match websocket::receive(from_client).await {
+                Ok(message) => message,
+                Err(code) => return code,
+            };
             idle.reset();
+
             let Message::Binary(bytes) = message else { continue };
             if copy::write_and_flush(&mut to_backend, &bytes).await.is_err() {
-                return;
+                return CloseCode::Error;
             }
         }
     };
@@ -80,24 +93,21 @@ async fn copy_tunnel(client: OnUpgrade, backend: OnUpgrade) {
         loop {
             buffer.reserve(BUFFER);
             match from_backend.read_buf(&mut buffer).await {
-                Ok(0) | Err(_) => return,
+                Ok(0) => return CloseCode::Normal,
                 Ok(_) => idle.reset(),
+                Err(_) => return CloseCode::Error,
             }
 
             if to_client.send(Message::Binary(buffer.split().freeze())).await.is_err() {
-                return;
+                return CloseCode::Error;
             }
         }
     };
 
     tokio::select! {
-        () = up => {}
-        () = down => {}
-        () = idle.expired() => {}
-    }
-
-    if let Ok(client) = to_client.reunite(from_client) {
-        websocket::end(client).await;
+        code = up => code,
+        code = down => code,
+        () = idle.expired() => CloseCode::Away,
     }
 }
 
