@@ -38,6 +38,7 @@ pub use lister_snapshot::WatchedResource;
 pub use metrics::AdmissionPhase;
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
+pub use plugins::{is_about_terminating_namespace, missing_namespace, terminating_namespace};
 pub use quota::{CountLimits, EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
 
 use configuration_file::ConfigurationFile;
@@ -51,7 +52,7 @@ use pintle_meta::{Status, Value};
 use pintle_resources::{ClusterServices, ServedResources};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::WatchCache;
+use pintle_watchcache::{CachedView, WatchCache};
 use plugin_chains::PluginChains;
 use quota::Quotas;
 use std::sync::Arc;
@@ -68,6 +69,7 @@ pub struct Admission {
     validating: DynamicAdmission,
     /// `None` if the plugin ResourceQuota is disabled.
     quotas: Option<Arc<Quotas>>,
+    requires_namespaces: bool,
     provisions_namespaces: bool,
     mutating_durations: AdmissionDurations,
     validating_durations: AdmissionDurations,
@@ -93,6 +95,7 @@ impl Admission {
             mutating: dynamic(Admit)?,
             validating: dynamic(Validate)?,
             quotas: file.start("ResourceQuota", |settings| Quotas::new(settings, cache))?.map(Arc::new),
+            requires_namespaces: file.is_enabled("NamespaceLifecycle"),
             provisions_namespaces: file.is_enabled("NamespaceAutoProvision"),
             mutating_durations: AdmissionDurations::of_phase(Admit),
             validating_durations: AdmissionDurations::of_phase(Validate),
@@ -169,6 +172,11 @@ impl Admission {
             }
             charge => Ok(charge),
         }
+    }
+
+    /// The namespaces, of which a new object needs an active one. `None` without the plugin NamespaceLifecycle.
+    pub fn required_namespaces(&self) -> Option<&CachedView> {
+        if self.requires_namespaces { Some(self.plugins.namespaces()) } else { None }
     }
 
     /// Whether a create makes its namespace if that does not exist: the plugin NamespaceAutoProvision.

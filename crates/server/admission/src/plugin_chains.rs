@@ -1,7 +1,7 @@
 //! The enabled plugins of each resource, in order.
 
 use super::configuration_file::ConfigurationFile;
-use super::lister_snapshot::WatchedResources;
+use super::lister_snapshot::{WatchedResource, WatchedResources};
 use super::plugin_registry::ChainKey;
 use super::{
     AdmissionConfigError, AdmissionRequest, Attributes, MUTATING_STAGE, Mutates, PLUGINS, PluginEntry,
@@ -15,7 +15,7 @@ use pintle_context::Sensitivity;
 use pintle_meta::{GroupResource, Status, Value};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::WatchCache;
+use pintle_watchcache::{CachedView, WatchCache};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -150,6 +150,10 @@ impl PluginChains {
 
     pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
         self.watched.wrote(resource, revision);
+    }
+
+    pub(super) fn namespaces(&self) -> &CachedView {
+        self.watched.resource(WatchedResource::Namespaces).view()
     }
 
     fn chain(&self, attributes: &Attributes<'_>) -> &Chain {

@@ -28,6 +28,7 @@ pub(super) use external_ips::DenyServiceExternalIps;
 pub(super) use images::{AlwaysPullImages, ImagePolicyWebhook};
 pub(super) use limit_ranger::LimitRanger;
 pub(super) use namespace_lifecycle::{NamespaceExists, NamespaceLifecycle};
+pub use namespace_lifecycle::{is_about_terminating_namespace, missing_namespace, terminating_namespace};
 pub(super) use node_restriction::NodeRestriction;
 pub(super) use owner_references::OwnerReferencesPermissionEnforcement;
 pub(super) use pod_groups::{JobValidation, PodGroupProtection, PodGroupWorkloadExists};

@@ -1,6 +1,8 @@
 //! NamespaceLifecycle: rejects writes to missing namespaces, creates in terminating namespaces, and deletes
 //! of the three immortal namespaces. NamespaceExists, an older plugin, only rejects writes to missing
 //! namespaces. Since Kubernetes 1.37, NamespaceLifecycle allows all updates, so that finalizers can be removed.
+//!
+//! The namespace may end after this check. So the commit of a create checks it again, with the same errors.
 
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
 use pintle_meta::status::Cause;
@@ -9,6 +11,8 @@ use std::sync::Arc;
 
 /// Namespaces that can't be deleted.
 const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
+/// Cause by which controllers know that they need not repeat a create.
+const TERMINATING_CAUSE: &str = "NamespaceTerminating";
 
 /// Upstream: lifecycle.Lifecycle
 #[derive(Debug)]
@@ -41,7 +45,8 @@ impl Mutates for NamespaceLifecycle {
 
         let namespace = namespace_of(attributes, lister)?;
         if attributes.is_create() && namespace.text_at(&["status", "phase"]) == "Terminating" {
-            return Err(terminating(attributes, object));
+            let forbid = |why: &str| attributes.forbid(object, why).status;
+            return Err(terminating_namespace(attributes.namespace, forbid).into());
         }
         Ok(())
     }
@@ -66,7 +71,7 @@ pub(super) fn namespace_of(
     attributes: &Attributes<'_>,
     lister: &dyn Lister,
 ) -> Result<Arc<Value>, Rejection> {
-    let missing = || Status::not_found(&GroupResource::new("", "namespaces"), attributes.namespace).into();
+    let missing = || missing_namespace(attributes.namespace).into();
     lister.get(WatchedResource::Namespaces, attributes.namespace)?.ok_or_else(missing)
 }
 
@@ -75,16 +80,26 @@ fn is_access_review(attributes: &Attributes<'_>) -> bool {
     attributes.is_about("authorization.k8s.io", "localsubjectaccessreviews")
 }
 
-fn terminating(attributes: &Attributes<'_>, object: &Value) -> Rejection {
-    let name = attributes.namespace;
+/// 404 for a write to the namespace `name`.
+pub fn missing_namespace(name: &str) -> Status {
+    Status::not_found(&GroupResource::new("", "namespaces"), name)
+}
+
+/// 403 for a create in the namespace `name`. `forbid` makes the status for the object from the reason.
+pub fn terminating_namespace(name: &str, forbid: impl FnOnce(&str) -> Status) -> Status {
     let why = format!("unable to create new content in namespace {name} because it is being terminated");
-    let mut rejection = attributes.forbid(object, why);
-    rejection.status.details.get_or_insert_default().causes.push(Cause {
-        reason: "NamespaceTerminating".into(),
+    let mut status = forbid(&why);
+    status.details.get_or_insert_default().causes.push(Cause {
+        reason: TERMINATING_CAUSE.into(),
         message: format!("namespace {name} is being terminated"),
         field: "metadata.namespace".to_owned(),
     });
-    rejection
+    status
+}
+
+/// Whether [`terminating_namespace`] has made the status.
+pub fn is_about_terminating_namespace(status: &Status) -> bool {
+    status.details.iter().flat_map(|details| &details.causes).any(|cause| cause.reason == TERMINATING_CAUSE)
 }
 
 #[cfg(test)]

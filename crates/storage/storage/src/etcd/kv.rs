@@ -28,6 +28,8 @@ use tonic::{Response, Status, Streaming};
 const SMALL_BYTES: usize = 32 << 10;
 /// Most operations of a transaction on the stream of calls. This limits its response to as many values.
 const SMALL_OPS: usize = 4;
+/// Most compares of such a transaction. The create of a custom object has five, and one for each quota that it charges.
+const SMALL_COMPARES: usize = 8;
 
 impl Etcd {
     pub(super) async fn write(&self, txn: Txn) -> Result<TxnResponse> {
@@ -91,7 +93,7 @@ fn is_small(txn: &Txn) -> bool {
     };
     let is_short = |ops: &[Op]| ops.len() <= SMALL_OPS && ops.iter().all(has_small_response);
 
-    txn.compares.len() <= SMALL_OPS
+    txn.compares.len() <= SMALL_COMPARES
         && is_short(&txn.success)
         && is_short(&txn.failure)
         && txn.size() <= SMALL_BYTES

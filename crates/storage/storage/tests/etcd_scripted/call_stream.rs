@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{
-    Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, Urgency, with_urgency,
+    Compare, Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, Urgency, with_urgency,
 };
 use pintle_wire::etcdserverpb as wire;
 use pintle_wire::pintle::batch::call_response::Response;
@@ -103,6 +103,24 @@ async fn the_member_learns_which_writers_do_not_come_back() {
         response.expect("the member responds");
         assert_eq!(received.is_one_off, urgency == Urgency::Patient);
     }
+}
+
+/// Those of a custom object with a quota: the object, its namespace, its CRD, its placement, and two for the quota.
+#[tokio::test]
+async fn a_write_with_the_compares_of_a_create_uses_the_stream() {
+    let (fake, client, mut stream) = opened().await;
+    let create = (0..6).fold(write(), |txn, number| txn.when(Compare::absent(format!("/{number}"))));
+
+    let responding = async {
+        let id = stream.request().await.id;
+        respond(&stream, id, written(100)).await;
+        std::future::pending::<()>().await;
+    };
+    tokio::select! {
+        response = client.txn(create) => assert!(response.is_ok(), "{response:?}"),
+        () = responding => {}
+    }
+    assert_eq!(fake.txns(), 0);
 }
 
 #[tokio::test]

@@ -21,6 +21,7 @@ use super::stages::allocator::{self, Allocation};
 use super::stages::commit::{self, CommitOptions, CommitOutcome};
 use super::stages::live::{self, LiveObject, Refreshed};
 use super::stages::mutating_admission::{self, Mutated};
+use super::stages::namespace::NamespaceCondition;
 use super::stages::validating_admission::{self, Admitted};
 use super::stages::{escalation, field_manager, initial_status, metadata, prepare, validate};
 use pintle_auth::Attributes;
@@ -311,7 +312,15 @@ async fn commit_create(
 
     // Preparation may have set the name.
     let name = Str::from(admitted.object.name());
-    commit::create(ctx, &name, admitted, allocation, options).await
+    let outcome = commit::create(ctx, &name, admitted, allocation, options).await?;
+
+    // The next attempt would update the object that has the name, and that may belong to a later namespace.
+    if matches!((base, &outcome), (Base::CreateOnUpdate, CommitOutcome::Conflict(_)))
+        && let Some(namespace) = NamespaceCondition::of(ctx, &name)?
+    {
+        Box::pin(namespace.check()).await?;
+    }
+    Ok(outcome)
 }
 
 async fn commit_update(

@@ -21,8 +21,8 @@ use std::time::Duration;
 
 /// Finalizer in the specification of a namespace that this controller removes.
 const FINALIZER: &str = "kubernetes";
-/// Delay before the first pass. In this time all API servers learn that the namespace is terminating, and
-/// the creates that they have admitted are stored.
+/// Delay before the first pass, in which the creates are stored whose transactions don't require an active namespace:
+/// those of kube-apiserver and of older releases, and those that read the namespace just before their write.
 ///
 /// Upstream: namespace.namespaceDeletionGracePeriod
 const GRACE_PERIOD: Duration = Duration::from_secs(5);

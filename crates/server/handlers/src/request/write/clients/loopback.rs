@@ -24,7 +24,7 @@ use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::{decode, form, object_meta};
 use pintle_sources::Sources;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use tokio::time::Instant;
 
 /// User name of the server's own writes, for admission and validation.
@@ -222,6 +222,7 @@ impl WriteContext {
             head: Arc::new(head),
             deadline: Some(Instant::now() + server.config.request_timeout),
             evaluator: pintle_context::Evaluator::Unlimited,
+            target_namespace: OnceLock::new(),
             name: object.name().into(),
             user: Arc::clone(&USER),
             caller: Arc::clone(&USER),

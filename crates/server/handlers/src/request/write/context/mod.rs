@@ -4,6 +4,7 @@ pub(super) mod options;
 pub(super) mod trace;
 
 use super::stages::live::LiveObject;
+use super::stages::namespace::TargetNamespace;
 use crate::request::respond::{self, Negotiated, ResponseEncoder};
 use crate::request::{flow_control, receive};
 use crate::server::Server;
@@ -23,7 +24,7 @@ use pintle_schema::validation::{UserInfo, ValidationContext};
 use pintle_storage::Urgency;
 use pintle_transport::{Incoming, Response};
 use pintle_watchcache::ResourceView;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
 /// Context of one write, for all stages.
@@ -39,6 +40,8 @@ pub(crate) struct WriteContext {
     /// Runs the schema and the rules of a CRD, and the expressions of admission.
     pub(super) evaluator: Evaluator,
     pub(super) namespace: Str,
+    /// What a request that may create an object has found under that name. It holds for all attempts.
+    pub(super) target_namespace: OnceLock<TargetNamespace>,
     /// The name in the URL; for a create that in its body, once it is decoded.
     pub(super) name: Str,
     /// Storage key of an object from a list. kube-apiserver accepts a few names that are not UTF-8.
@@ -91,6 +94,7 @@ pub(super) fn begin(
         evaluator: flow_control::evaluator(&server, &received),
         view: endpoint.storage_prefix().map(|prefix| server.storage.cache.resource(prefix)),
         namespace: if endpoint.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
+        target_namespace: OnceLock::new(),
         name: received.info.name.clone(),
         user: request.user.unconstrained(),
         caller: request.user,

@@ -1,8 +1,8 @@
 //! Stages of a write. Each takes what the one before it made, so that none can be left out.
 //!
 //! ```text
-//! live > decode > metadata > field_manager > mutating_admission > escalation > allocator > prepare
-//!      > validate > validating_admission > commit
+//! namespace > live > decode > metadata > field_manager > mutating_admission > escalation > allocator
+//!           > prepare > validate > validating_admission > commit
 //! ```
 
 pub(crate) mod allocator;
@@ -14,6 +14,7 @@ pub(super) mod initial_status;
 pub(super) mod live;
 pub(super) mod metadata;
 pub(super) mod mutating_admission;
+pub(super) mod namespace;
 pub(super) mod prepare;
 pub(super) mod validate;
 pub(super) mod validating_admission;

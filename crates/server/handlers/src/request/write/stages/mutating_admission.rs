@@ -2,7 +2,7 @@
 //! they add belongs to no manager; before preparation.
 
 use super::live::LiveObject;
-use super::metadata;
+use super::{metadata, namespace};
 use crate::request::receive::reserve_for_document;
 use crate::request::write::context::WriteContext;
 use crate::request::write::scale;
@@ -21,16 +21,32 @@ pub(crate) struct Mutated {
 /// # Errors
 /// 403 if no objects of the resource can be created, 429 if the memory budget has no room, and those of the
 /// plugins.
-pub(crate) async fn create(ctx: &WriteContext, document: Value, is_dry_run: bool) -> Result<Mutated, Status> {
+pub(crate) async fn create(ctx: &WriteContext, object: Value, is_dry_run: bool) -> Result<Mutated, Status> {
+    begin_create(ctx, &object, is_dry_run).await?;
+    namespace::look_up(ctx).await?;
+    mutate(ctx, Operation::Create, object, is_dry_run).await
+}
+
+/// Mutates a document that is not stored: a review, or that of an action such as a Binding.
+///
+/// # Errors
+/// As for [`create`].
+pub(crate) async fn document(ctx: &WriteContext, document: Value, is_dry_run: bool) -> Result<Value, Status> {
+    begin_create(ctx, &document, is_dry_run).await?;
+    Ok(mutate(ctx, Operation::Create, document, is_dry_run).await?.document)
+}
+
+/// What precedes the plugins for the operation CREATE.
+async fn begin_create(ctx: &WriteContext, document: &Value, is_dry_run: bool) -> Result<(), Status> {
     if let Some(why) = ctx.endpoint.resource.validation.create_forbidden() {
         return Err(Status::forbidden(&ctx.group_resource(), document.name(), why));
     }
-    reserve_for_document(&ctx.head, &document)?;
+    reserve_for_document(&ctx.head, document)?;
 
     if ctx.server.access.admission.provisions_namespaces() && !ctx.namespace.is_empty() && !is_dry_run {
-        Box::pin(provision_namespace(ctx, &document)).await?;
+        Box::pin(provision_namespace(ctx, document)).await?;
     }
-    mutate(ctx, Operation::Create, document, is_dry_run).await
+    Ok(())
 }
 
 /// The plugin NamespaceAutoProvision: creates the namespace of the request if it does not exist.

@@ -1,5 +1,6 @@
 //! Tests of writes whose result depends on several stages.
 
+mod namespaces;
 mod protobuf_responses;
 mod several_clusters;
 

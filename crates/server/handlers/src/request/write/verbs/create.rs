@@ -4,7 +4,7 @@ use crate::request::write::attempt;
 use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{OptionsKind, WriteOptions};
 use crate::request::write::stages::commit::CommitOptions;
-use crate::request::write::stages::{decode, field_manager, metadata, mutating_admission};
+use crate::request::write::stages::{decode, field_manager, metadata, mutating_admission, namespace};
 use bytes::Bytes;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::object_meta;
@@ -12,6 +12,7 @@ use pintle_transport::{Incoming, Response};
 
 pub(crate) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
     let format = decode::body_format(&ctx.head.headers)?;
+    namespace::look_up_before_body(&ctx).await?;
     let body = ctx.read_body(body).await?;
 
     loop {

@@ -9,7 +9,7 @@ use crate::request::write::stages::decode::{
     PathStart, conversion_error, defaulted, has_type, nested_schema_error, no_conversion, other_version,
 };
 use crate::request::write::stages::live::{self, LiveObject};
-use crate::request::write::stages::{field_manager, metadata};
+use crate::request::write::stages::{field_manager, metadata, namespace};
 use bytes::Bytes;
 use pintle_context::check_object_name;
 use pintle_meta::value::{parse, to_json};
@@ -38,6 +38,9 @@ enum Patch {
 
 pub(crate) async fn patch(mut ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
     let kind = patch_type(&ctx)?;
+    if kind == PatchType::Apply {
+        namespace::look_up_before_body(&ctx).await?;
+    }
     let body = ctx.read_body(body).await?;
 
     loop {

@@ -5,7 +5,7 @@ use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{OptionsKind, WriteOptions};
 use crate::request::write::scale;
 use crate::request::write::stages::live::LiveObject;
-use crate::request::write::stages::{decode, field_manager, metadata};
+use crate::request::write::stages::{decode, field_manager, metadata, namespace};
 use bytes::Bytes;
 use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_transport::{Incoming, Response};
@@ -14,6 +14,9 @@ use pintle_transport::{Incoming, Response};
 pub(crate) struct Replacement(pub(crate) Value);
 
 pub(crate) async fn update(mut ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
+    if ctx.endpoint.resource.flags.create_on_update {
+        namespace::look_up_before_body(&ctx).await?;
+    }
     let body = ctx.read_body(body).await?;
 
     loop {

@@ -1,5 +1,6 @@
-//! Commit: one transaction, which succeeds only if the object has not changed since it was read. It also
-//! charges the quotas that count the object, unless they are in [another storage cluster](separate_quotas).
+//! Commit: one transaction, which succeeds only if the object has not changed since it was read. A new object also needs
+//! [its namespace](super::namespace). The transaction charges the quotas that count the object, unless they are in
+//! [another storage cluster](quota).
 //!
 //! An error of a commit means that nothing was stored. Each failure after which the object is or may be
 //! stored is [`CommitOutcome::Unconfirmed`].
@@ -13,11 +14,12 @@ pub(crate) use stored::{Stored, as_read_back, to_stored};
 
 use super::allocator::{self, Allocation, Outcome};
 use super::live::{self, LiveObject, Refreshed};
+use super::namespace::NamespaceCondition;
 use super::validating_admission::{AdmissionPermit, Admitted};
 use crate::request::write::context::{WriteContext, trace};
 use author::Author;
 use bytes::Bytes;
-use pintle_admission::{EncodedQuota, QuotaReservation};
+use pintle_admission::{EncodedQuota, QuotaReservation, is_about_terminating_namespace};
 use pintle_meta::{Object, ResourceVersion, Status};
 use pintle_resources::{cache_status, storage_status};
 use pintle_storage::trace::{STAGE, shorten};
@@ -138,8 +140,10 @@ async fn put(
     let expected = live.map(|live| live.revision);
     let author =
         live.map_or_else(|| Author::of_write(ctx), |live| Author::of_update(ctx, &live.object, &stored));
+    let namespace = if live.is_none() { NamespaceCondition::of(ctx, name)? } else { None };
+    let key = ctx.key(name);
     let mut put =
-        Put { ctx, name, key: ctx.key(name), expected, author, stored: &mut stored, allocation, options };
+        Put { ctx, name, key, expected, namespace, author, stored: &mut stored, allocation, options };
     let outcome = match &charge {
         None => put.store(None).await,
         Some(charge) if charge.quotas().cluster() == ctx.view().cluster() => match charge.reserve().await {
@@ -149,7 +153,7 @@ async fn put(
         // Boxed, so that other writes don't reserve memory for it.
         Some(charge) => Box::pin(quota::store_after_quotas(&mut put, charge)).await,
     };
-    if charge.is_some() {
+    if charge.is_some() && !outcome.as_ref().is_err_and(is_about_terminating_namespace) {
         trace::charged(ctx, outcome.as_ref().err());
     }
 
@@ -176,6 +180,8 @@ struct Put<'a> {
     key: Bytes,
     /// Revision that the object must still have; `None` if it must not exist.
     expected: Option<Revision>,
+    /// `None` for an update.
+    namespace: Option<NamespaceCondition<'a>>,
     author: Author,
     stored: &'a mut Stored,
     allocation: &'a mut Allocation,
@@ -189,16 +195,22 @@ impl Put<'_> {
         &mut self,
         mut reservation: Option<QuotaReservation<'_>>,
     ) -> Result<CommitOutcome<Revision>, Status> {
+        // Policies and webhooks see the new usage of quotas, so it is only encoded again if it has changed.
+        let mut still_valid = None;
         loop {
-            let quotas = match &reservation {
-                Some(reservation) => quota::encode(self.ctx, reservation).await?,
-                None => Vec::new(),
+            let quotas = match (still_valid.take(), &reservation) {
+                (Some(quotas), _) => quotas,
+                (None, Some(reservation)) => quota::encode(self.ctx, reservation).await?,
+                (None, None) => Vec::new(),
             };
             let txn = self.transaction(reservation.as_ref(), &quotas);
 
             match self.try_store(&txn).await? {
                 ControlFlow::Continue(revision) => {
-                    self.refresh_conditions(reservation.as_mut(), revision).await?
+                    let quotas_have_changed = self.refresh_conditions(reservation.as_mut(), revision).await?;
+                    if !quotas_have_changed {
+                        still_valid = Some(quotas);
+                    }
                 }
                 ControlFlow::Break(outcome) => {
                     if let CommitOutcome::Done(revision) = &outcome
@@ -218,6 +230,12 @@ impl Put<'_> {
         &mut self,
         txn: &Txn,
     ) -> Result<ControlFlow<CommitOutcome<Revision>, Revision>, Status> {
+        if let Some(namespace) = &self.namespace
+            && namespace.needs_read()
+        {
+            Box::pin(namespace.check()).await?;
+        }
+
         let mut result = self.send(txn).await;
         if self.options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
             *self.stored = self.stored.without_managed_fields(self.ctx)?;
@@ -246,6 +264,9 @@ impl Put<'_> {
         let mut txn = Txn::new();
         custom::add_conditions(ctx, &mut txn);
         txn.compares.extend_from_slice(&ctx.conditions);
+        if let Some(compare) = self.namespace.as_ref().and_then(NamespaceCondition::compare) {
+            txn.compares.push(compare);
+        }
 
         if let Some(reservation) = reservation {
             quota::add_writes(&mut txn, reservation, quotas);
@@ -263,20 +284,29 @@ impl Put<'_> {
     }
 
     /// Prepares the next transaction after one has failed at `revision` although the object is as expected.
-    /// So a quota, a condition of the caller or the CRD has changed. Admission need not run again for that.
+    /// So the namespace, a quota, a condition of the caller or the CRD has changed. Admission need not run again
+    /// for that. Returns whether `reservation` has other quotas now.
     ///
     /// # Errors
-    /// 409 for a condition of the caller; those of [`QuotaReservation::recharge`] and
-    /// [`custom::refresh_conditions`].
+    /// 409 for a condition of the caller; those of [`NamespaceCondition::refresh`], [`QuotaReservation::recharge`]
+    /// and [`custom::refresh_conditions`].
     async fn refresh_conditions(
-        &self,
+        &mut self,
         reservation: Option<&mut QuotaReservation<'_>>,
         revision: Revision,
-    ) -> Result<(), Status> {
+    ) -> Result<bool, Status> {
+        // First, because the quotas may be those of a later namespace.
+        if let Some(namespace) = &mut self.namespace {
+            let was_edited = Box::pin(namespace.refresh(revision)).await?;
+            if was_edited {
+                return Ok(false);
+            }
+        }
+
         if let Some(reservation) = reservation {
             let quotas_have_changed = Box::pin(reservation.recharge(revision)).await?;
             if quotas_have_changed {
-                return Ok(());
+                return Ok(true);
             }
         }
 
@@ -285,7 +315,8 @@ impl Put<'_> {
             return Err(Status::conflict(&self.ctx.group_resource(), self.name, why));
         }
 
-        Box::pin(custom::refresh_conditions(self.ctx)).await
+        Box::pin(custom::refresh_conditions(self.ctx)).await?;
+        Ok(false)
     }
 }
 

@@ -155,7 +155,9 @@ async fn store_within(
         let is_count_current = Compare::not_created_after(namespace.clone(), counted.revision);
         let txn = put.transaction(None, &[]).when(is_count_current);
         match put.try_store(&txn).await? {
-            ControlFlow::Continue(revision) => put.refresh_conditions(None, revision).await?,
+            ControlFlow::Continue(revision) => {
+                put.refresh_conditions(None, revision).await?;
+            }
             ControlFlow::Break(outcome) => return Ok(outcome),
         }
     }

@@ -123,7 +123,7 @@ pub(crate) async fn carry_out(
     let posted = WriteContext { endpoint: posted_to, name, ..ctx.clone() };
     let zero = pintle_schema::decode::zero(posted.endpoint.document_schema());
     field_manager::track_update(&posted, &mut document, &zero);
-    let document = mutating_admission::create(&posted, document, options.dry_run).await?.document;
+    let document = mutating_admission::document(&posted, document, options.dry_run).await?;
 
     let name = if is_collection { document.name().into() } else { ctx.name.clone() };
     let pods = WriteContext { endpoint: ctx.endpoint.clone().whole(), name, ..ctx };

@@ -51,7 +51,7 @@ pub(super) async fn respond(
     let issuer = ctx.server.access.authentication.token_issuer.as_ref().ok_or_else(Status::no_such_path)?;
 
     let (document, options) = read(&ctx, body).await?;
-    let document = mutating_admission::create(&ctx, document, options.dry_run).await?.document;
+    let document = mutating_admission::document(&ctx, document, options.dry_run).await?;
     let (document, id) = issue(&ctx, issuer, document, &options).await?;
     annotations.add(ISSUED_ID, || format!("JTI={id}"));
     ctx.respond(201, document)

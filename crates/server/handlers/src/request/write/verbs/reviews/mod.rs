@@ -91,7 +91,7 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
     field_manager::track_create(&ctx, &mut document);
 
     let ctx = WriteContext { name: document.name().into(), ..ctx };
-    let document = mutating_admission::create(&ctx, document, options.dry_run).await?.document;
+    let document = mutating_admission::document(&ctx, document, options.dry_run).await?;
     review.validate(&ctx, &document)?;
     validating_admission::document(&ctx, &document, options.dry_run).await?;
 
