@@ -228,6 +228,7 @@ impl Run<'_> {
         let round = self.findings.rounds;
         let mut options = Options::new(self.seed.wrapping_add(round), format!("{name}-{round}"));
         options.has_separate_leases = self.args.second_storage;
+        options.has_older_servers = self.args.upgrade_from.is_some();
         options.has_rewrites = self.args.encryption;
         options.settle_timeout = SETTLE_TIMEOUT;
         options.resting_objects = self.args.resting_objects();

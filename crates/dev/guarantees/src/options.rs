@@ -22,9 +22,11 @@ pub struct Options {
     /// Time within which a deleted RoleBinding must stop granting on a server that is ready. The default is
     /// Pintle's bound.
     pub revocation_bound: Duration,
-    /// Whether Leases are in another storage cluster than quotas. A server then enforces a new quota on them
-    /// only when its watch cache has it.
+    /// Whether Leases are in another storage cluster than quotas and namespaces. A server then enforces a new quota on
+    /// them only when its watch cache has it, and a slow create of one may outlive its namespace.
     pub has_separate_leases: bool,
+    /// Whether servers of an older release may run, whose slow creates may outlive their namespaces.
+    pub has_older_servers: bool,
     /// Number of ConfigMaps, of Pods and of custom resources that seldom change, beside the few busy ones. Pintle
     /// indexes labels only in ranges of more than 128 objects.
     pub resting_objects: usize,
@@ -63,6 +65,7 @@ impl Options {
             request_timeout: Duration::from_secs(5),
             revocation_bound: Duration::from_secs(20),
             has_separate_leases: false,
+            has_older_servers: false,
             resting_objects: 0,
             max_object_bytes: 0,
             watch_history: None,

@@ -37,6 +37,8 @@ pub enum Guarantee {
     Orphans,
     /// A namespace is removed only after its content.
     EmptyNamespaces,
+    /// A create that is stored late, or whose outcome is unknown, does not outlive its namespace either.
+    SlowCreates,
     /// A deleted RoleBinding stops granting within
     /// [`Options::revocation_bound`](crate::Options::revocation_bound).
     Revocation,
@@ -44,7 +46,7 @@ pub enum Guarantee {
 
 impl Guarantee {
     /// All guarantees.
-    pub const ALL: [Guarantee; 16] = [
+    pub const ALL: [Guarantee; 17] = [
         Guarantee::LinearizableWrites,
         Guarantee::WritesApplyOnce,
         Guarantee::ConsistentLists,
@@ -60,6 +62,7 @@ impl Guarantee {
         Guarantee::LiveOwners,
         Guarantee::Orphans,
         Guarantee::EmptyNamespaces,
+        Guarantee::SlowCreates,
         Guarantee::Revocation,
     ];
 
@@ -72,6 +75,7 @@ impl Guarantee {
                 | Guarantee::AllocationsAfterFailures
                 | Guarantee::RacingFinalizers
                 | Guarantee::Orphans
+                | Guarantee::SlowCreates
                 | Guarantee::Revocation
         )
     }
@@ -101,6 +105,7 @@ impl Guarantee {
             Guarantee::LiveOwners => "an object with a live owner is not collected",
             Guarantee::Orphans => "an orphaning delete keeps every dependent",
             Guarantee::EmptyNamespaces => "a namespace is removed only after its content",
+            Guarantee::SlowCreates => "a slow create does not outlive its namespace",
             Guarantee::Revocation => "a deleted RoleBinding stops granting in time",
         }
     }

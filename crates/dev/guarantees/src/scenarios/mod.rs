@@ -47,7 +47,7 @@ impl Scenario {
             ],
             Scenario::Finalizers => &[Guarantee::Finalizers, Guarantee::RacingFinalizers],
             Scenario::Owners => &[Guarantee::LiveOwners, Guarantee::Orphans],
-            Scenario::Namespaces => &[Guarantee::EmptyNamespaces],
+            Scenario::Namespaces => &[Guarantee::EmptyNamespaces, Guarantee::SlowCreates],
             Scenario::Access => &[Guarantee::Revocation],
         }
     }

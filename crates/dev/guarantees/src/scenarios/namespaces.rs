@@ -7,7 +7,7 @@ use crate::client::{Client, DOMAIN, Request};
 use crate::error::Error;
 use crate::history::{Call, Recording};
 use crate::metadata::{is_terminating, name_of, uid_of};
-use crate::options::Scenario;
+use crate::options::{Options, Scenario};
 use crate::violation::{Findings, Guarantee};
 use futures_util::future::try_join;
 use http::Method;
@@ -118,13 +118,15 @@ impl Namespace {
     }
 }
 
-/// Time after the start of the first delete within which a create must be acknowledged to count. It is well
+/// Time after the start of the first delete within which a create must be acknowledged not to be slow. It is well
 /// below the controller's wait, which another clock measures.
 const IN_TIME: Duration = Duration::from_secs(2);
 
 /// The calls for one namespace.
 #[derive(Default)]
 struct Life<'a> {
+    /// A create of it has an unknown outcome, so it may come back after its removal.
+    may_return: bool,
     first_delete: Option<&'a Call>,
     /// The last get that did not find it.
     missing: Option<&'a Call>,
@@ -132,26 +134,30 @@ struct Life<'a> {
     writes: BTreeMap<String, &'a Call>,
 }
 
-/// A list after the removal of a namespace must not have an object that was stored in time.
+/// A list after the removal of a namespace must be empty.
 ///
-/// A server admits a create by its cached copy of the namespace, and may store it any time later. For that
-/// the namespace controller waits five seconds after the delete. A slower create can outlive its namespace,
-/// also on kube-apiserver.
+/// kube-apiserver admits a create by its cached copy of the namespace, and may store it any time later. For that
+/// the namespace controller waits five seconds after the delete. Only Pintle also stops a slower create.
 pub(super) fn examine(recording: &Recording) -> Findings {
-    let mut findings =
-        Findings::default().counting(Guarantee::EmptyNamespaces, "lists in removed namespaces");
-    let mut lives: BTreeMap<&str, Life<'_>> = BTreeMap::new();
+    let mut findings = Findings::default()
+        .counting(Guarantee::EmptyNamespaces, "lists in removed namespaces")
+        .counting(Guarantee::SlowCreates, "lists in removed namespaces");
+    let mut lives: BTreeMap<String, Life<'_>> = BTreeMap::new();
 
     for call in recording.calls_of(Scenario::Namespaces) {
+        if call.method == Method::POST && call.path().ends_with("/namespaces") && call.is_unknown() {
+            lives.entry(name_of(&call.request()).to_owned()).or_default().may_return = true;
+        }
+
         let Some((_, rest)) = call.path().split_once("/namespaces/") else { continue };
         let Some((namespace, _)) = rest.split_once('/') else {
-            lives.entry(rest).or_default().add_own(call);
+            lives.entry(rest.to_owned()).or_default().add_own(call);
             continue;
         };
 
-        let life = lives.entry(namespace).or_default();
+        let life = lives.entry(namespace.to_owned()).or_default();
         if let Some(objects) = listed(call) {
-            life.check(namespace, call, &objects, &mut findings);
+            life.check(namespace, call, &objects, &recording.options, &mut findings);
         } else if matches!(call.method, Method::POST | Method::PATCH) && call.is_acknowledged() {
             life.writes.entry(uid_of(&call.response()).to_owned()).or_insert(call);
         }
@@ -169,7 +175,14 @@ impl<'a> Life<'a> {
         }
     }
 
-    fn check(&self, namespace: &str, list: &Call, objects: &[Value], findings: &mut Findings) {
+    fn check(
+        &self,
+        namespace: &str,
+        list: &Call,
+        objects: &[Value],
+        options: &Options,
+        findings: &mut Findings,
+    ) {
         let Some(delete) = self.first_delete else { return };
         let Some(missing) = self.missing else { return };
         // The namespace is also missing before it is created.
@@ -178,13 +191,25 @@ impl<'a> Life<'a> {
         }
         findings.count(Guarantee::EmptyNamespaces);
 
+        let is_in_other_cluster = options.has_separate_leases && list.path().ends_with("/leases");
+        let forbids_slow_creates = !(is_in_other_cluster || options.has_older_servers || self.may_return);
+        if forbids_slow_creates {
+            findings.count(Guarantee::SlowCreates);
+        }
+
         for object in objects {
-            let Some(write) = self.writes.get(uid_of(object)) else { continue };
-            if write.ended.elapsed < delete.begun.elapsed + IN_TIME {
-                let message = format!("The namespace {namespace} is gone, but {} is in it.", name_of(object));
-                findings.report(Guarantee::EmptyNamespaces, message, &[write, delete, missing, list]);
-                return;
-            }
+            let write = self.writes.get(uid_of(object)).copied();
+            let guarantee = match write {
+                Some(write) if write.ended.elapsed < delete.begun.elapsed + IN_TIME => {
+                    Guarantee::EmptyNamespaces
+                }
+                _ if forbids_slow_creates => Guarantee::SlowCreates,
+                _ => continue,
+            };
+
+            let message = format!("The namespace {namespace} is gone, but {} is in it.", name_of(object));
+            let proof: Vec<&Call> = write.into_iter().chain([delete, missing, list]).collect();
+            findings.report(guarantee, message, &proof);
         }
     }
 }
@@ -214,8 +239,8 @@ mod tests {
         assert_eq!(recorder.violations(), [(Guarantee::EmptyNamespaces, vec![delete, create, get, list])]);
     }
 
-    #[test]
-    fn slow_and_unknown_creates_may_outlive_their_namespace() {
+    /// A slow create and one with an unknown outcome have outlived their namespace.
+    fn slow_creates() -> Recorder {
         let leases = Collection::leases("n");
         let mut recorder = Recorder::new(Scenario::Namespaces);
 
@@ -228,8 +253,26 @@ mod tests {
         recorder.respond(leases.create("b", json!({})), 201, object("slow"));
         recorder.respond(Request::get(NAMESPACE), 404, json!({}));
         recorder.list(leases.list(), &[object("unknown"), object("slow")]);
+        recorder
+    }
 
-        assert_eq!(recorder.violations(), []);
-        assert_eq!(examine(&recorder.recording).evidence[0].count, 1);
+    #[test]
+    fn slow_and_unknown_creates_only_break_the_guarantee_of_pintle() {
+        let recorder = slow_creates();
+
+        let broken: Vec<Guarantee> = recorder.violations().into_iter().map(|(broken, _)| broken).collect();
+        assert_eq!(broken, [Guarantee::SlowCreates; 2]);
+        assert!(examine(&recorder.recording).evidence.iter().all(|evidence| evidence.count == 1));
+    }
+
+    #[test]
+    fn slow_creates_are_allowed_in_a_second_cluster_and_beside_older_servers() {
+        for (has_separate_leases, has_older_servers) in [(true, false), (false, true)] {
+            let mut recorder = slow_creates();
+            recorder.recording.options.has_separate_leases = has_separate_leases;
+            recorder.recording.options.has_older_servers = has_older_servers;
+
+            assert_eq!(recorder.violations(), []);
+        }
     }
 }
