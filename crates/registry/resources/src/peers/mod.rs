@@ -20,7 +20,7 @@ pub use client::{PeerClient, PeerError, PeerSettingsError};
 
 use crate::served::ServedResources;
 use pintle_config::Config;
-use pintle_meta::{Object, Str, Value};
+use pintle_meta::{GroupResource, Object, Str, Value};
 use pintle_storage::override_covers;
 use pintle_transport::HttpClient;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,14 +149,36 @@ impl Peers {
     /// Whether this is a built-in resource that this server lacks, while the resources of some peer are unknown: it
     /// publishes none, and the proxy is off or has never fetched its discovery. That can last as long as the peer runs.
     pub fn may_be_served_by_unknown_peer(&self, group: &str, version: &str, resource: &str) -> bool {
-        let is_unknown = |peer: &Peer| !peer.publishes_resources && !peer.was_discovered;
-        if !self.known.borrow().iter().flat_map(BTreeMap::values).any(is_unknown) {
+        if !self.known.borrow().iter().flat_map(BTreeMap::values).any(Peer::has_unknown_resources) {
             return false;
         }
 
         let built_in = pintle_catalog::catalog().resource(group, resource);
         let is_built_in = built_in.is_some_and(|built_in| built_in.version(version).is_some());
         is_built_in && !self.own.contains(&format!("{group}/{version}/{resource}"))
+    }
+
+    /// The resources that a peer serves in a version in which this server does not, and all built-in ones if the
+    /// resources of some peer are unknown. It covers the known peers, and those of `keys`, which may be newer.
+    pub fn possible_extra_resources(&self, keys: &BTreeMap<Str, PeerKey>) -> BTreeSet<GroupResource> {
+        let mut peers = self.known.borrow().clone().unwrap_or_default();
+        for (name, key) in keys {
+            peers.entry(name.clone()).or_default().update(key, &self.own);
+        }
+
+        let mut resources = BTreeSet::new();
+        for name in peers.values().flat_map(|peer| &peer.extra) {
+            let segments: Vec<&str> = name.split('/').collect();
+            if let [group, _version, resource] = segments[..] {
+                resources.insert(GroupResource::new(group, resource));
+            }
+        }
+
+        if peers.values().any(Peer::has_unknown_resources) {
+            let built_in = pintle_catalog::catalog().resources().iter();
+            resources.extend(built_in.map(|resource| resource.group_resource()));
+        }
+        resources
     }
 
     /// Whether every peer has an override for the custom resource with this prefix. One that is shutting down only
@@ -298,6 +320,11 @@ impl Peer {
         self.address = None;
         self.discovery = Discovery::Pending;
         self.left.get_or_insert(now);
+    }
+
+    /// Whether it publishes no resources, and its discovery was never fetched.
+    fn has_unknown_resources(&self) -> bool {
+        !self.publishes_resources && !self.was_discovered
     }
 
     /// Whether it may serve anything, for all that this server knows.

@@ -156,3 +156,18 @@ async fn resources_of_a_peer_that_is_gone_count_for_the_grace_period() {
     assert_eq!(outcome(&peers, JOBS), "nobody");
     assert_eq!(*peers.known.borrow(), Some(BTreeMap::new()));
 }
+
+#[tokio::test]
+async fn extra_resources_include_those_of_peers_that_have_just_come_or_gone() {
+    let jobs = BTreeSet::from([GroupResource::new("batch", "jobs")]);
+    let keys = key(Some("/v1:pods,pods/new batch/v1:jobs,jobs/status"));
+
+    let peers = peers(false);
+    assert_eq!(peers.possible_extra_resources(&BTreeMap::new()), BTreeSet::new());
+    assert_eq!(peers.possible_extra_resources(&keys), jobs);
+
+    peers.sync(keys);
+    peers.sync(BTreeMap::new());
+    assert_eq!(peers.possible_extra_resources(&BTreeMap::new()), jobs);
+    assert!(peers.possible_extra_resources(&key(None)).contains(&GroupResource::new("batch", "cronjobs")));
+}

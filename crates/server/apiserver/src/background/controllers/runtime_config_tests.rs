@@ -6,8 +6,10 @@ use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_handlers::{Server, loopback, test_server};
 use pintle_meta::value::parse;
 use pintle_meta::{ObjectMut, Value};
-use pintle_resources::{ResourceEndpoint, ServedResources};
+use pintle_resources::{Peers, ResourceEndpoint, ServedResources};
 use pintle_storage::memory::Memory;
+use pintle_storage::{Op, Txn};
+use serde_json::json;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::task::JoinSet;
@@ -37,6 +39,58 @@ async fn namespace_deletion_covers_exactly_the_served_resources() {
     assert_eq!(cluster.get("events", &event).await, None);
     assert_eq!(cluster.get("pods", &pod).await, Some(pod));
     assert_eq!(cluster.get("secrets", &secret).await, Some(secret));
+}
+
+#[tokio::test(start_paused = true)]
+async fn namespace_waits_for_the_objects_that_only_a_peer_serves() {
+    // The key of a kube-apiserver names no resources. Widgets stand for those of a later release.
+    for (published, key) in [
+        (Some("/v1:configmaps,secrets"), "/registry/secrets/n/a"),
+        (None, "/registry/secrets/n/a"),
+        (Some("later.k8s.io/v1:widgets"), "/registry/widgets/n/a"),
+    ] {
+        let cluster = Cluster::start_without(&["/v1/secrets"]).await;
+        cluster.add_peer(published).await;
+        cluster.write(Op::put(key, "{}")).await;
+        cluster.write(Op::put(key.replace("/n/", "/next/"), "{}")).await;
+        let served = cluster.create("configmaps", r#"{"metadata":{"name":"a"}}"#).await;
+
+        let waiting = cluster.delete_namespace().await.expect("the namespace waits");
+        let conditions = format!("{:?}", waiting["status"]["conditions"]);
+        assert!(conditions.contains("has 1 resource instances"), "{conditions}");
+        assert!(conditions.contains("delete these objects through another API server"), "{conditions}");
+        assert_eq!(cluster.get("configmaps", &served).await, None);
+
+        cluster.write(Op::delete(key)).await;
+        tokio::time::sleep(SETTLE).await;
+        assert_eq!(cluster.get("namespaces", &waiting).await, None, "{published:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pods_that_only_a_peer_serves_go_first() {
+    let cluster = Cluster::start_without(&["/v1/pods"]).await;
+    cluster.add_peer(Some("/v1:pods")).await;
+    cluster.write(Op::put("/registry/pods/n/a", "{}")).await;
+    let served = cluster.create("configmaps", r#"{"metadata":{"name":"a"}}"#).await;
+
+    let waiting = cluster.delete_namespace().await.expect("the namespace waits");
+    assert!(cluster.get("configmaps", &served).await.is_some());
+
+    cluster.write(Op::delete("/registry/pods/n/a")).await;
+    tokio::time::sleep(SETTLE).await;
+    assert_eq!(cluster.get("namespaces", &waiting).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn namespace_does_not_wait_for_what_it_can_delete_or_nobody_serves() {
+    let cluster = Cluster::start_without(&["/v1/events", "/v1/secrets"]).await;
+    cluster.add_peer(Some("/v1:events /v2:configmaps")).await;
+    cluster.create("secrets", r#"{"metadata":{"name":"a"}}"#).await;
+    cluster.create("configmaps", r#"{"metadata":{"name":"a"}}"#).await;
+    cluster.create("events", r#"{"metadata":{"name":"a"},"involvedObject":{"namespace":"n"}}"#).await;
+
+    assert_eq!(cluster.delete_namespace().await, None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -74,8 +128,10 @@ impl Cluster {
         }
 
         let halt = CancellationToken::new();
-        let server = test_server(Arc::new(Memory::new()), &TaskTracker::new(), halt.clone());
+        let mut server = test_server(Arc::new(Memory::new()), &TaskTracker::new(), halt.clone());
         server.change_served(|_| ServedResources::new(&runtime_config, FeatureGates::default(), UNIX_EPOCH));
+        let peers = Peers::new(&server.config, &server.served()).unwrap();
+        Arc::get_mut(&mut server).unwrap().apis.peers = peers;
         server.storage.cache.wait_ready().await;
 
         let mut loops = JoinSet::new();
@@ -88,6 +144,29 @@ impl Cluster {
         let cluster = Cluster { server, _loops: loops, _shutdown: halt.drop_guard() };
         cluster.create_in("", "namespaces", r#"{"metadata":{"name":"n"}}"#).await;
         cluster
+    }
+
+    /// Stores the key of another server, with the resources that it publishes.
+    async fn add_peer(&self, resources: Option<&str>) {
+        let mut object = json!({"apiVersion": "v1", "kind": "Endpoints", "metadata": {}});
+        if let Some(resources) = resources {
+            object["metadata"]["annotations"] = json!({"pintle.dev/resources": resources});
+        }
+
+        let storage = self.server.storage.clusters.main();
+        let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap();
+        self.write(Op::put_leased("/registry/peerserverleases/peer", object.to_string(), lease.id)).await;
+    }
+
+    async fn write(&self, write: Op) {
+        self.server.storage.clusters.main().txn(Txn::new().then(write)).await.unwrap();
+    }
+
+    /// Deletes the namespace `n`, and returns what the controller leaves of it.
+    async fn delete_namespace(&self) -> Option<Value> {
+        loopback::delete_named(&self.server, &self.endpoint("namespaces"), "", "n").await.unwrap();
+        tokio::time::sleep(SETTLE).await;
+        self.get("namespaces", &loopback::named("", "n")).await
     }
 
     fn endpoint(&self, plural: &str) -> ResourceEndpoint {

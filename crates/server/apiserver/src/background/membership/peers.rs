@@ -59,7 +59,7 @@ async fn sync_keys(server: &Server, keys_changed: &Notify) {
 }
 
 /// Keys of all other servers, by their names.
-async fn read_keys(server: &Server) -> Result<BTreeMap<Str, PeerKey>, Status> {
+pub(in crate::background) async fn read_keys(server: &Server) -> Result<BTreeMap<Str, PeerKey>, Status> {
     let objects = read_objects(server).await?;
     Ok(objects.into_iter().map(|(name, object)| (name, peer_endpoint::parse(&object))).collect())
 }

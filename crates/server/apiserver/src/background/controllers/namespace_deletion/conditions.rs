@@ -71,6 +71,8 @@ pub(super) struct Progress {
     finalizers: BTreeMap<String, usize>,
     /// One for each resource that has failed.
     errors: Vec<String>,
+    /// One for each resource with objects that only other API servers can delete.
+    unserved: Vec<String>,
     /// Sorted, and once each.
     undiscovered: Vec<String>,
     waits_for_pods: bool,
@@ -111,6 +113,21 @@ impl Progress {
         }
     }
 
+    /// Adds the number of objects of a resource that only other API servers serve.
+    pub(super) fn add_unserved(&mut self, resource: &GroupResource, objects: Result<usize, Status>) {
+        match objects {
+            Ok(0) => {}
+            Ok(objects) => {
+                self.resources.insert(format!("{}.{}", resource.resource, resource.group), objects);
+                self.unserved.push(format!(
+                    "the API server that runs the controllers does not serve {resource}: delete these objects through \
+                     another API server, or serve the resource on all of them"
+                ));
+            }
+            Err(status) => self.errors.push(status.message),
+        }
+    }
+
     /// Ends a pass after the Pods. kube-controller-manager does not count them in the conditions.
     pub(super) fn waiting_for_pods(self) -> Progress {
         Progress { waits_for_pods: true, resources: BTreeMap::new(), finalizers: BTreeMap::new(), ..self }
@@ -147,7 +164,7 @@ impl Progress {
         DISCOVERY_FAILURE.set(namespace, &summary, &self.undiscovered, now);
         PARSING_FAILURE.set(namespace, "", &[], now);
 
-        let mut errors = self.errors.clone();
+        let mut errors = [&self.errors[..], &self.unserved[..]].concat();
         errors.sort();
         let summary = format!("Failed to delete all resource types, {} remaining", errors.len());
         CONTENT_FAILURE.set(namespace, &summary, &errors, now);

@@ -4,6 +4,7 @@
 
 mod conditions;
 mod content;
+mod unserved;
 
 use super::extensions;
 use super::lister::{Lister, Lookup, wait_for_resources, watch_all};
@@ -18,6 +19,7 @@ use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
+use unserved::Unserved;
 
 /// Finalizer in the specification of a namespace that this controller removes.
 const FINALIZER: &str = "kubernetes";
@@ -28,7 +30,7 @@ const FINALIZER: &str = "kubernetes";
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// Delay after a change of the content, so that many changes cause one pass.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-/// Interval between passes while content remains: that of extension servers is not watched.
+/// Interval between passes while content remains: that of extension servers and of peers is not watched.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 struct Deleter<'a> {
@@ -103,6 +105,7 @@ impl Deleter<'_> {
         let name = namespace.name();
         let mut progress = Progress::new(namespace, server.sources.unix_seconds());
         self.check_discovery(&mut progress)?;
+        let unserved = Unserved::all(server).await?;
 
         // Pods go first, so that none runs without its NetworkPolicies (CVE-2024-7598).
         let mut listers = Lister::namespaced(server);
@@ -123,10 +126,20 @@ impl Deleter<'_> {
             if progress.has_remaining() {
                 return Ok(progress.waiting_for_pods());
             }
+        } else if let Some(pods) = unserved.iter().find(|unserved| unserved.is_pods()) {
+            let count = pods.count(server, name).await;
+            if count != Ok(0) {
+                progress.add_unserved(&pods.resource, count);
+                return Ok(progress);
+            }
         }
 
         for lister in listers {
             progress.add(content::delete_stored(self.client, &lister, namespace, revision).await);
+        }
+
+        for of_peers in &unserved {
+            progress.add_unserved(&of_peers.resource, of_peers.count(server, name).await);
         }
 
         for client in extensions::with_verbs(self.client, &["delete"]) {
