@@ -55,6 +55,7 @@ use membership::reconfigure::ReconfigureOptions;
 use pintle_storage::Limits;
 use pintle_wire::etcdserverpb::ResponseHeader;
 use recovery::{Recovery, State};
+use requests::cut_off::TermStart;
 use requests::read::LinearizableReads;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
@@ -112,6 +113,7 @@ struct Inner {
     lease_expiry: LeaseExpiry,
     ids: IdGenerator,
     started: Instant,
+    term_start: TermStart,
     /// Whether clients should use another member, because there was no leader for a long time or this one stops.
     leader_lost: watch::Sender<bool>,
     /// Reason why this member must stop, if there is one.
@@ -281,7 +283,7 @@ impl Node {
             return Ok(());
         }
 
-        self.inner.reads.linearize().await?;
+        self.unless_cut_off(self.inner.reads.linearize()).await?;
         self.inner.wait_until_voting().await;
         Ok(())
     }

@@ -308,6 +308,7 @@ impl Node {
             lease_expiry: LeaseExpiry::default(),
             ids,
             started: Instant::now(),
+            term_start: crate::node::requests::cut_off::TermStart::now(),
             leader_lost: watch::Sender::new(false),
             fatal_error: watch::Sender::new(None),
             is_voting_or_waited: false.into(),

@@ -58,6 +58,11 @@ impl Links {
         matches!(self.outgoing.lock().get(&member), Some(Link::Responded(_)))
     }
 
+    /// Whether the last probe of a member has failed, and no request has reached it since.
+    pub(crate) fn has_failed(&self, member: u64) -> bool {
+        matches!(self.outgoing.lock().get(&member), Some(Link::Failed))
+    }
+
     /// Records what a follower has said in its response to a heartbeat or to entries.
     pub(super) fn note_report(&self, follower: u64, cannot_reach_leader: bool) {
         let mut reports = self.reports.lock();

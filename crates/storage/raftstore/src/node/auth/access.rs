@@ -173,6 +173,7 @@ impl Node {
                 state.check(user, |held| held.owns_lease_id(&state.rights, grant.id))
             })
             .await?;
+            self.inner.check_not_cut_off().await?;
             // In the tenant's name, it would fall under the fixed limit of the state machine. It gives access to no key.
             user = None;
         } else {

@@ -107,13 +107,12 @@ impl Node {
         }
         self.check(|state, user| state.check(user, |held| held.may_use_lease(state, id)))?;
 
-        self.inner
-            .run_on_leader(id, Inner::keep_alive_as_leader, |peer, id| {
-                Box::pin(async move {
-                    peer.keep_alive(wire::KeepAliveRequest { id }).await.map(|response| response.ttl)
-                })
+        let renewal = self.inner.run_on_leader(id, Inner::keep_alive_as_leader, |peer, id| {
+            Box::pin(async move {
+                peer.keep_alive(wire::KeepAliveRequest { id }).await.map(|response| response.ttl)
             })
-            .await
+        });
+        self.unless_cut_off(renewal).await
     }
 
     /// Returns the remaining TTL of a lease.
@@ -122,14 +121,13 @@ impl Node {
     /// [`NodeError`].
     pub async fn lease_time_to_live(&self, id: i64) -> Result<RemainingTtl> {
         let _turn = self.take_turn(0).await?;
-        self.inner
-            .run_on_leader(id, Inner::time_to_live_as_leader, |peer, id| {
-                Box::pin(async move {
-                    let response = peer.time_to_live(wire::TimeToLiveRequest { id }).await?;
-                    Ok(RemainingTtl { ttl: response.ttl, granted: response.granted_ttl })
-                })
+        let remaining = self.inner.run_on_leader(id, Inner::time_to_live_as_leader, |peer, id| {
+            Box::pin(async move {
+                let response = peer.time_to_live(wire::TimeToLiveRequest { id }).await?;
+                Ok(RemainingTtl { ttl: response.ttl, granted: response.granted_ttl })
             })
-            .await
+        });
+        self.unless_cut_off(remaining).await
     }
 
     /// Returns the keys attached to a lease, in order.

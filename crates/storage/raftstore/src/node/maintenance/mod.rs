@@ -66,6 +66,7 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
 
     loop {
         let leadership = inner.consensus.leadership();
+        inner.term_start.note(leadership.term);
         if let Some(known) = leadership.leader
             && leader != Some(known)
             // After a start, consensus names the last leader that it has known.
@@ -93,7 +94,7 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
                     "the disk has no space for the leader's entries; watches that require a leader end"
                 );
             } else {
-                tracing::warn!("no leader: writes and linearizable reads wait for one");
+                tracing::warn!("no leader: writes and linearizable reads fail until there is one");
             }
         }
 

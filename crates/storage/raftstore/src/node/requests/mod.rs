@@ -1,6 +1,7 @@
 //! Reads and writes of keys. A request is checked here, and then proposed or read on the leader, or forwarded to it.
 
 pub(super) mod check;
+pub(super) mod cut_off;
 pub(crate) mod first_revision;
 pub(super) mod kv;
 pub(super) mod propose;

@@ -2,6 +2,7 @@
 //! is retried until the timeout; one that may have is never sent twice.
 
 use crate::node::requests::check::check_forwarded;
+use crate::node::requests::cut_off::HOLD;
 use crate::node::requests::spans;
 use crate::node::tenants::STATE_PREFIX;
 use crate::node::{Inner, NodeError, Result};
@@ -50,7 +51,7 @@ impl Inner {
         let mut may_lack_user = self.store.cluster_version() < Rights::CLUSTER_VERSION;
         let mut command = self.command(body, user)?;
         loop {
-            let proposed = self.propose_until(command.clone(), deadline);
+            let proposed = self.propose_until(command.clone(), user, deadline);
             let applied = self.propose_counted(proposed).instrument(spans::raft_request()).await?;
 
             // A member that was still catching up did not know of users, and named none. The command had no effect.
@@ -117,10 +118,19 @@ impl Inner {
         outcome
     }
 
-    async fn propose_until(&self, command: Bytes, deadline: Instant) -> Result<AppliedCommand> {
+    async fn propose_until(
+        &self,
+        command: Bytes,
+        user: Option<&str>,
+        deadline: Instant,
+    ) -> Result<AppliedCommand> {
         loop {
             if self.is_lagging() {
                 return Err(NodeError::NotServing);
+            }
+            // Only between attempts, when the write is certainly in no log.
+            if user.is_some() {
+                self.check_not_cut_off().await?;
             }
 
             let leadership = self.consensus.leadership();
@@ -152,9 +162,11 @@ impl Inner {
         }
         tokio::time::sleep(PAUSE).await;
 
-        if leadership.leader.is_none() {
-            let changed = timeout_at(deadline, self.consensus.leadership_after(leadership)).await;
-            changed.map_err(|_| NodeError::NO_LEADER)?.map_err(NodeError::from_read)?;
+        let next_check = deadline.min(Instant::now() + HOLD);
+        if leadership.leader.is_none()
+            && let Ok(changed) = timeout_at(next_check, self.consensus.leadership_after(leadership)).await
+        {
+            changed.map_err(NodeError::from_read)?;
         }
         Ok(())
     }
