@@ -19,3 +19,4 @@ mod replication;
 mod snapshots;
 mod steps;
 mod transfers;
+mod unfit_members;

@@ -33,6 +33,9 @@ pub(super) enum RequestError {
     /// Authentication can't be enabled before the user `root` has its role.
     #[error("etcdserver: root user does not have root role")]
     RootWithoutRole,
+    /// The member can't serve the request. Its text is meant for etcd's Go client, and does not say why.
+    #[error("{0}")]
+    NotServing(String),
     /// Storage is full. Pintle's message says why.
     #[error("{0}")]
     NoSpace(String),
@@ -54,6 +57,10 @@ impl RequestError {
                 Some("set --user, or --cert and --key if the member has --client-cert-auth")
             }
             RequestError::WrongPassword => Some("check --user and --password"),
+            RequestError::NotServing(_) => Some(
+                "the member is a learner, is starting, lags, or has no leader; `pintle ctl endpoint status --cluster` \
+                 shows which members can serve",
+            ),
             RequestError::Timeout(_)
             | RequestError::RootWithoutRole
             | RequestError::NoSpace(_)
@@ -81,6 +88,11 @@ impl From<Status> for RequestError {
         }
         if status.message().starts_with(&pintle_storage::Error::NoSpace.to_string()) {
             return RequestError::NoSpace(status.message().to_owned());
+        }
+        if status.message() == NodeError::NotServing.to_string()
+            || status.message() == "there is no connection available"
+        {
+            return RequestError::NotServing(status.message().to_owned());
         }
         match NodeError::from_membership_message(status.message()) {
             Some(error) => RequestError::Membership(error),

@@ -15,7 +15,7 @@ use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Request, Status};
 
 /// Metadata key of clients that require a leader.
-const HAS_LEADER: &str = "hasleader";
+pub(super) const HAS_LEADER: &str = "hasleader";
 
 /// What a call requires of its client while authentication is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,41 +120,29 @@ impl Service {
     }
 
     /// Accepts a client's request unless this member is a learner or can't keep up.
-    pub(super) fn check_admission(&self, wants_leader: bool) -> Result<(), Status> {
+    pub(super) fn check_admission(&self, wants_leader: bool) -> Result<(), NodeError> {
         if self.node.is_learner() {
-            return Err(NodeError::NotServing.into());
+            return Err(NodeError::NotServing);
         }
         self.check_leader(wants_leader)?;
         if self.node.is_lagging() {
-            return Err(NodeError::NotServing.into());
+            return Err(NodeError::NotServing);
         }
         Ok(())
     }
 
     /// Like [`check_admission`](Self::check_admission), for a stream that clients resume, and for the login before it.
     pub(super) fn check_stream_admission(&self, wants_leader: bool) -> Result<(), Status> {
-        self.check_admission(wants_leader).map_err(|status| self.resumable(status))
-    }
-
-    /// etcd's Go client gives up a stream after `no leader`, and after the error of a learner. It never gets those from
-    /// an etcd that is starting or has failed, which does not serve. After another `Unavailable`, it tries the next member.
-    pub(super) fn resumable(&self, status: Status) -> Status {
-        if self.node.is_frozen() {
-            Status::unavailable("pintle: the member has left the cluster")
-        } else if self.node.is_starting() || !self.node.is_in_raft() {
-            Status::unavailable("pintle: the member is starting")
-        } else {
-            status
-        }
+        self.check_admission(wants_leader).map_err(|error| self.resumable(error, wants_leader))
     }
 
     /// Rejects the request of a client that requires a leader, if this member can't use one.
-    pub(super) fn check_leader(&self, wants_leader: bool) -> Result<(), Status> {
+    pub(super) fn check_leader(&self, wants_leader: bool) -> Result<(), NodeError> {
         if !wants_leader || self.node.follows_leader() {
             return Ok(());
         }
         // A member outside Raft does not know whether there is a leader, and the client must ask another one.
-        Err(if self.node.is_in_raft() { no_leader() } else { NodeError::NotServing.into() })
+        Err(if self.node.is_in_raft() { NodeError::NO_LEADER } else { NodeError::NotServing })
     }
 
     /// Waits until a stream has to end because the member stops or because there is no leader and the client requires
@@ -170,7 +158,7 @@ impl Service {
         tokio::select! {
             biased;
             () = self.node.stopping() => Status::unavailable("etcdserver: server stopped"),
-            () = leaderless => self.resumable(no_leader()),
+            () = leaderless => self.resumable(NodeError::NO_LEADER, wants_leader),
         }
     }
 }
@@ -178,8 +166,4 @@ impl Service {
 /// Whether the client requires a leader.
 pub(super) fn wants_leader(metadata: &MetadataMap) -> bool {
     metadata.get(HAS_LEADER).is_some_and(|value| value == "true")
-}
-
-fn no_leader() -> Status {
-    Status::unavailable("etcdserver: no leader")
 }

@@ -107,7 +107,7 @@ impl Service {
     }
 
     /// Admits a range request. A serializable read may be stale, so a learner or a member that lags can serve it.
-    fn check_read(&self, request: &RangeRequest, wants_leader: bool) -> Result<(), Status> {
+    fn check_read(&self, request: &RangeRequest, wants_leader: bool) -> Result<(), NodeError> {
         if request.serializable {
             self.check_leader(wants_leader)
         } else {

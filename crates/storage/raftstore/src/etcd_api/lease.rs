@@ -55,7 +55,10 @@ impl Lease for Service {
         let responses = requests.map(move |request| {
             let service = Arc::clone(&responder);
             let credentials = credentials.clone();
-            async move { service.keep_alive(&credentials, request.map_err(stream_status)?).await }
+            async move {
+                let renewed = service.keep_alive(&credentials, request.map_err(stream_status)?).await;
+                renewed.map_err(|error| service.resumable(error, is_leader_required))
+            }
         });
 
         let leader_lost = stream::once(async move { Err(service.leader_lost(is_leader_required).await) });
@@ -111,7 +114,7 @@ impl Service {
         &self,
         credentials: &Credentials,
         request: LeaseKeepAliveRequest,
-    ) -> Result<LeaseKeepAliveResponse, Status> {
+    ) -> Result<LeaseKeepAliveResponse, NodeError> {
         let node = self.identify(credentials, Needs::Permissions).await?;
         // Read the revision before renewing: a later one may already include the revocation of the lease.
         let header = Some(node.header());
@@ -119,7 +122,7 @@ impl Service {
             Ok(ttl) => ttl,
             // As in etcd, an expired lease has a TTL of 0, and the stream continues.
             Err(NodeError::Storage(Error::LeaseNotFound)) => 0,
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(error),
         };
         Ok(LeaseKeepAliveResponse { header, id: request.id, ttl })
     }

@@ -1,14 +1,23 @@
 //! gRPC status of errors, with etcd's codes and texts (api/v3rpc/rpctypes/error.go). Clients match on both.
 
+pub(super) mod failover;
+
 use crate::node::NodeError;
 use crate::state_machine::auth::AuthError;
 use pintle_storage::{Error, Reason};
+use std::sync::Arc;
 use tonic::{Code, Status};
 
 impl From<NodeError> for Status {
     fn from(error: NodeError) -> Status {
-        Status::new(code(&error), error.to_string())
+        caused_by(Status::new(code(&error), error.to_string()), error)
     }
+}
+
+/// Keeps the error with its status, for [`failover`]. It is not sent to the client.
+fn caused_by(mut status: Status, error: NodeError) -> Status {
+    status.set_source(Arc::new(error));
+    status
 }
 
 fn code(error: &NodeError) -> Code {

@@ -68,8 +68,8 @@ pub enum NodeError {
     /// Leadership can't be transferred to this member: it does not vote, does not respond, or has not caught up.
     #[error("etcdserver: bad leader transferee")]
     BadLeaderTransferee,
-    /// This member is a learner, is far behind, or its disk is stalled. Nothing was done. This is the only
-    /// error of a member after which etcd's client sends a write to another one.
+    /// This member is a learner, is far behind, or its disk is stalled or full. Nothing was done. After this error,
+    /// etcd's client sends even a write to another member.
     #[error("etcdserver: rpc not supported for learner")]
     NotServing,
     /// Clients can't raise this alarm.
@@ -113,7 +113,19 @@ impl NodeError {
     /// Timeout of a proposed command, which may still be applied.
     pub(crate) const TIMED_OUT: NodeError = NodeError::Storage(Error::Unknown(Reason::TimedOut));
     /// There is no leader. Nothing was proposed.
-    pub(super) const NO_LEADER: NodeError = NodeError::Storage(Error::NotApplied(Reason::NoLeader));
+    pub(crate) const NO_LEADER: NodeError = NodeError::Storage(Error::NotApplied(Reason::NoLeader));
+
+    /// Whether the request had no effect, and has failed only because of the state of this member.
+    pub(crate) fn is_local(&self) -> bool {
+        matches!(
+            self,
+            NodeError::NotServing
+                | NodeError::Damaged(_)
+                | NodeError::Storage(Error::NotApplied(
+                    Reason::NoLeader | Reason::LeaderChanged | Reason::TimedOut | Reason::Stopped
+                ))
+        )
+    }
 
     /// The rejection of a membership change that has this text. Members and etcd send it only as text.
     pub fn from_membership_message(message: &str) -> Option<NodeError> {

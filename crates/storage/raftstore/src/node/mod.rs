@@ -52,7 +52,7 @@ use directory::gate::Gate;
 use ids::IdGenerator;
 use leases::LeaseExpiry;
 use membership::reconfigure::ReconfigureOptions;
-use pintle_storage::Limits;
+use pintle_storage::{Error, Limits};
 use pintle_wire::etcdserverpb::ResponseHeader;
 use recovery::{Recovery, State};
 use requests::cut_off::TermStart;
@@ -283,7 +283,13 @@ impl Node {
             return Ok(());
         }
 
-        self.unless_cut_off(self.inner.reads.linearize()).await?;
+        match self.unless_cut_off(self.inner.reads.linearize()).await {
+            // This follower can't receive the last entries. A client would conclude that the whole storage is full.
+            Err(NodeError::Storage(Error::NoSpace)) if self.user.is_some() => {
+                return Err(NodeError::NotServing);
+            }
+            linearized => linearized?,
+        }
         self.inner.wait_until_voting().await;
         Ok(())
     }

@@ -219,5 +219,5 @@ async fn a_learner_serves_a_serializable_range_but_not_its_stream() {
     client.range(request.clone()).await.unwrap();
 
     let status = chunks_over_grpc(&mut client, request).await.unwrap_err();
-    assert_eq!(status.message(), "etcdserver: rpc not supported for learner");
+    assert_eq!(status.code(), Code::Unimplemented, "kube-apiserver then sends a Range to another member");
 }

@@ -161,6 +161,8 @@ fn certain_error(text: &str) -> Option<Error> {
         "etcdserver: too many requests" => Error::NotApplied(Reason::TooManyRequests),
         "etcdserver: no leader" | "etcdserver: not leader" => Error::NotApplied(Reason::NoLeader),
         "pintle: the member is starting" => Error::NotApplied(Reason::NoLeader),
+        // It ends a stream, and says why the member can't serve that.
+        _ if text.starts_with("pintle: the member ") => Error::NotApplied(Reason::Unavailable(text.into())),
         // Dropped by Raft, during a leadership transfer or with too many uncommitted entries.
         PROPOSAL_DROPPED => Error::NotApplied(Reason::Unavailable(text.into())),
         "pintle: the tenant has too many leases" => Error::NotApplied(Reason::Unavailable(text.into())),
@@ -292,6 +294,7 @@ mod tests {
             (Code::InvalidArgument, "etcdserver: user name is empty"),
             (Code::Unimplemented, "unknown service etcdserverpb.KV"),
             (Code::Unavailable, "etcdserver: rpc not supported for learner"),
+            (Code::Unavailable, "pintle: the member does not keep up with its leader"),
             (Code::Unknown, "raft proposal dropped"),
         ];
         for (code, text) in errors {

@@ -30,7 +30,7 @@ impl Watch for Service {
         self.check_stream_admission(is_leader_required)?;
         // Here, because a client opens a stream again after an error, and gives up a watch that is cancelled.
         let restored = self.node.require_first_revision().await;
-        restored.map_err(|error| self.resumable(error.into()))?;
+        restored.map_err(|error| self.resumable(error, is_leader_required))?;
         let credentials = self.credentials(&request);
 
         let service = Arc::new(self.clone());

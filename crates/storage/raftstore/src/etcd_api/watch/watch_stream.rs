@@ -131,7 +131,7 @@ impl ServerWatchStream {
                         | NodeError::Storage(Error::NotApplied(Reason::TooManyRequests))),
                     ) => self.reject(cancel_reason(error)),
                     // This member can't tell, so the client should ask another one.
-                    Err(error) => return Err(error.into()),
+                    Err(error) => return Err(self.service.resumable(error, false)),
                 }
             }
             Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id, String::new()),

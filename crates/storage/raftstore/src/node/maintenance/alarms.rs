@@ -53,7 +53,7 @@ impl Node {
     pub async fn current_alarms(&self) -> Result<Vec<Alarm>> {
         match self.linearize().await {
             // Without disk space, a member may not receive the last entries, but that is an alarm itself.
-            Ok(()) | Err(NodeError::Storage(Error::NoSpace)) => Ok(self.alarms()),
+            Ok(()) | Err(NodeError::Storage(Error::NoSpace) | NodeError::NotServing) => Ok(self.alarms()),
             Err(error) => Err(error),
         }
     }
