@@ -14,6 +14,9 @@ use super::fake::{Fake, SHORT_TIMEOUT, free_address, header, two, until};
 use super::watches::{accept, accept_stream, everything};
 use crate::new_client;
 
+/// A timeout that no test reaches.
+const HOUR: Duration = Duration::from_secs(3600);
+
 fn write() -> Txn {
     Txn::new().then(Op::put("/a", "1"))
 }
@@ -255,8 +258,6 @@ async fn quiet_member_is_not_asked_for_its_status() {
 
 #[tokio::test]
 async fn watch_and_read_leave_a_frozen_member_before_any_timeout() {
-    const HOUR: Duration = Duration::from_secs(3600);
-
     let mut frozen = Fake::start();
     let relay = Relay::start([127, 0, 0, 1], &[frozen.address()]).await.unwrap();
     let other = free_address();
@@ -277,6 +278,25 @@ async fn watch_and_read_leave_a_frozen_member_before_any_timeout() {
     assert_eq!(revisions, vec![Ok(Revision::new(9)); 100]);
     assert_eq!(watch.unwrap().next().await, Some(Err(Error::LeaderLost)));
     assert_eq!(client.connected(), 2, "keepalives have not closed the connection yet");
+}
+
+/// etcd checks for a leader only when a read arrives.
+#[tokio::test]
+async fn read_leaves_a_member_that_has_lost_its_leader_before_any_timeout() {
+    let (first, second, client) =
+        two(|options| Options { call_timeout: HOUR, lag_timeout: HOUR, ..options }).await;
+    first.on_range(|_| None);
+    second.on_range(|_| None);
+
+    let cutting = async {
+        until(|| first.ranges() + second.ranges() == 1).await;
+        let (cut_off, other) = if first.ranges() == 1 { (&first, &second) } else { (&second, &first) };
+        other.on_range(|_| Some(Ok(RangeResponse { header: header(9), ..RangeResponse::default() })));
+        cut_off.script.leader.store(0, Ordering::SeqCst);
+    };
+
+    let (revision, ()) = tokio::join!(client.revision(), cutting);
+    assert_eq!(revision, Ok(Revision::new(9)));
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use pintle_launcher::free_ports;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_wire::etcdserverpb as wire;
+use pintle_wire::etcdserverpb::cluster_server::{Cluster, ClusterServer};
 use pintle_wire::etcdserverpb::kv_server::{Kv, KvServer};
 use pintle_wire::etcdserverpb::lease_server::{Lease, LeaseServer};
 use pintle_wire::etcdserverpb::maintenance_server::{Maintenance, MaintenanceServer};
@@ -269,6 +270,7 @@ async fn serve(listener: TcpListener, member: Member, age: Option<Duration>) {
         .add_service(WatchServer::new(member.clone()))
         .add_service(LeaseServer::new(member.clone()))
         .add_service(BatchServer::new(member.clone()))
+        .add_service(ClusterServer::new(member.clone()))
         .add_service(MaintenanceServer::new(member))
         .serve_with_incoming(TcpListenerStream::new(listener))
         .await
@@ -301,6 +303,47 @@ async fn pass_stream<Q, A>(
 
 fn unscripted<A>() -> Result<Response<A>, Status> {
     Err(Status::unimplemented("not in the script"))
+}
+
+impl Cluster for Member {
+    async fn member_list(
+        &self,
+        request: Request<wire::MemberListRequest>,
+    ) -> Result<Response<wire::MemberListResponse>, Status> {
+        let needs_leader = wants_leader(&request) || request.get_ref().linearizable;
+        if needs_leader && self.script.leader.load(Ordering::SeqCst) == 0 {
+            return Err(Status::unavailable("etcdserver: no leader"));
+        }
+        Ok(Response::new(wire::MemberListResponse::default()))
+    }
+
+    async fn member_add(
+        &self,
+        _: Request<wire::MemberAddRequest>,
+    ) -> Result<Response<wire::MemberAddResponse>, Status> {
+        unscripted()
+    }
+
+    async fn member_remove(
+        &self,
+        _: Request<wire::MemberRemoveRequest>,
+    ) -> Result<Response<wire::MemberRemoveResponse>, Status> {
+        unscripted()
+    }
+
+    async fn member_update(
+        &self,
+        _: Request<wire::MemberUpdateRequest>,
+    ) -> Result<Response<wire::MemberUpdateResponse>, Status> {
+        unscripted()
+    }
+
+    async fn member_promote(
+        &self,
+        _: Request<wire::MemberPromoteRequest>,
+    ) -> Result<Response<wire::MemberPromoteResponse>, Status> {
+        unscripted()
+    }
 }
 
 impl Kv for Member {

@@ -4,7 +4,7 @@
 //!   Pool -- Member -- Session   one HTTP/2 connection, shared by all calls and streams to the member
 //!     |        |      '- CallStream   small calls on one gRPC stream, if the member offers it
 //!     |        '- connector     background task that connects and reconnects
-//!     |               '- verdict   whether the member is fit, lagging or silent
+//!     |               '- verdict   whether the member is fit for work
 //!     |- LeaderChecks           end the wait for a leader that was replaced
 //!     |- continuity             rejects members with another history
 //!     |    '- first_history     which history a new client starts with

@@ -221,8 +221,7 @@ impl Pool {
                     .is_some_and(|other| !other.verdict().is_unfit() && !self.member(&other).is_suspect())
             };
             if verdict.is_unfit() && has_better() {
-                let state = if verdict == Verdict::Silent { "silent" } else { "lagging" };
-                return Reason::Unavailable(format!("the etcd member is {state}").into());
+                return Reason::Unavailable(format!("the etcd member is {}", verdict.name()).into());
             }
             changed.changed().await.expect("`self` has the sender");
         }

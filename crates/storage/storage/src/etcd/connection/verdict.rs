@@ -1,5 +1,5 @@
 //! The verdict about a connected member, and the task that reaches it. Calls choose their member by it, and all work that
-//! can be repeated leaves a lagging or silent member at once: reads, scans and watches.
+//! can be repeated leaves an unfit member at once: reads, scans and watches.
 //!
 //! No guarantee depends on a verdict. A wrong one only moves work that could have stayed.
 
@@ -15,6 +15,9 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::member::Member;
 use super::pool::Pool;
 use super::session::Session;
+use crate::etcd::call::new_request;
+use crate::etcd::call_error::Effect;
+use crate::{Error, Reason};
 
 /// Time after which a quiet member with open calls or watches is asked for a sign of life.
 const QUIET_MAX: Duration = Duration::from_millis(250);
@@ -23,6 +26,8 @@ const QUIET_MAX: Duration = Duration::from_millis(250);
 const SILENCE_MAX: Duration = Duration::from_millis(500);
 /// Number of comparisons of revisions within the lag timeout.
 const CHECKS_PER_TIMEOUT: u32 = 3;
+/// Number of probes in a row to which a leaderless member has responded with `no leader`. One may fall into an election.
+const LEADERLESS_PROBES: u32 = 2;
 
 /// How fit a member is for work, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +37,8 @@ pub(super) enum Verdict {
     Busy,
     /// It responds, but no longer applies new entries, for example because its disk hangs.
     Lagging,
+    /// It responds, but is cut off from its leader. etcd holds the reads that it has accepted for seven seconds.
+    Leaderless,
     /// It sends nothing. A frozen process, or a machine without power or network, closes no connection, and keepalives notice
     /// that only after many seconds.
     Silent,
@@ -40,7 +47,18 @@ pub(super) enum Verdict {
 impl Verdict {
     /// Whether work that can be repeated should leave the member.
     pub(super) fn is_unfit(self) -> bool {
-        matches!(self, Verdict::Lagging | Verdict::Silent)
+        self >= Verdict::Lagging
+    }
+
+    /// Completes the sentence "the member is".
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Verdict::Fit => "fit",
+            Verdict::Busy => "busy",
+            Verdict::Lagging => "lagging",
+            Verdict::Leaderless => "without a leader",
+            Verdict::Silent => "silent",
+        }
     }
 }
 
@@ -49,6 +67,7 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
     let member = pool.member(session);
     let interval = pool.session_options.lag_timeout / CHECKS_PER_TIMEOUT;
     let mut lag = Lag::new();
+    let mut leaderless_probes: u32 = 0;
     loop {
         let reads = session.transport.reads();
         // With one endpoint, work has nowhere to go, so an idle client need not wake up that often.
@@ -60,8 +79,8 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
 
         let is_lag_due = lag.compared.elapsed() >= interval;
         let is_quiet = member.has_work() && session.transport.reads() == reads;
-        if !is_lag_due && !is_quiet && session.verdict() != Verdict::Silent {
-            publish(pool, session, unless_silent(member, &lag));
+        if !is_lag_due && !is_quiet && session.verdict() != Verdict::Silent && leaderless_probes == 0 {
+            publish(pool, session, unless_silent(member, &lag, leaderless_probes));
             continue;
         }
 
@@ -76,18 +95,28 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
             }
             if let Some(Ok(status)) = response.map(|result| result.map(tonic::Response::into_inner)) {
                 pool.note_leader(status.leader);
+                if status.leader != 0 {
+                    leaderless_probes = 0;
+                }
                 lag.applied = lag.applied.max(status.header.map_or(0, |header| header.revision));
             }
             lag.compare(pool);
         } else {
             // A status makes the member measure its files, but this list is in its memory. An error is a sign of life too.
             let mut cluster = session.cluster.clone();
-            ask(pool, session, patience, cluster.member_list(MemberListRequest { linearizable: false }))
-                .await;
+            let request = new_request(MemberListRequest { linearizable: false }, true);
+            if let Some(response) = ask(pool, session, patience, cluster.member_list(request)).await {
+                let has_no_leader = response.is_err_and(|status| {
+                    Effect::Read.call_error(&status).error == Error::NotApplied(Reason::NoLeader)
+                });
+                leaderless_probes = if has_no_leader { leaderless_probes.saturating_add(1) } else { 0 };
+            }
         }
 
         let is_silent = session.transport.reads() == reads;
-        publish(pool, session, if is_silent { Verdict::Silent } else { unless_silent(member, &lag) });
+        let verdict =
+            if is_silent { Verdict::Silent } else { unless_silent(member, &lag, leaderless_probes) };
+        publish(pool, session, verdict);
     }
 }
 
@@ -111,8 +140,10 @@ async fn ask<T>(
 }
 
 /// The verdict about a member that still sends.
-fn unless_silent(member: &Member, lag: &Lag) -> Verdict {
-    if lag.is_lagging {
+fn unless_silent(member: &Member, lag: &Lag, leaderless_probes: u32) -> Verdict {
+    if leaderless_probes >= LEADERLESS_PROBES {
+        Verdict::Leaderless
+    } else if lag.is_lagging {
         Verdict::Lagging
     } else if member.unanswered_for() > SILENCE_MAX {
         Verdict::Busy
@@ -128,8 +159,7 @@ fn publish(pool: &Pool, session: &Session, verdict: Verdict) {
         Verdict::Fit | Verdict::Busy if !previous.is_unfit() => return,
         _ if previous == verdict => {}
         Verdict::Fit | Verdict::Busy => tracing::info!(%endpoint, "etcd member is fit again"),
-        Verdict::Lagging => tracing::warn!(%endpoint, "etcd member is lagging; preferring the others"),
-        Verdict::Silent => tracing::warn!(%endpoint, "etcd member is silent; preferring the others"),
+        _ => tracing::warn!(%endpoint, "etcd member is {}; preferring the others", verdict.name()),
     }
     // Also for an unchanged bad verdict, because another member may have become usable since.
     pool.changed.send_modify(|count| *count += 1);
