@@ -4,7 +4,7 @@
 //! or a connection, all are tried again after a short delay, until the timeout.
 
 use super::call_error::{CallError, Effect};
-use super::connection::{Pool, Purpose, Session, TriedMembers, leader_replaced};
+use super::connection::{Pool, Purpose, Session, TriedMembers, response_lost};
 use crate::{Error, Reason};
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,9 +66,7 @@ where
                     result.map_err(|_| Reason::TimedOut)
                 }
                 reason = pool.should_leave(session.member(), tried), if can_move => Err(reason),
-                () = leader_replaced(pool, &session), if options.purpose == Purpose::Write => {
-                    Err(Reason::TimedOutByLeaderFailure)
-                }
+                reason = response_lost(pool, &session), if options.effect == Effect::Write => Err(reason),
             }
         };
         // An error from the member also shows that it is not silent.

@@ -280,6 +280,31 @@ async fn watch_and_read_leave_a_frozen_member_before_any_timeout() {
     assert_eq!(client.connected(), 2, "keepalives have not closed the connection yet");
 }
 
+/// As when a firewall drops the packets to the client port of the leader, which goes on leading.
+#[tokio::test]
+async fn write_does_not_wait_for_a_silent_member_while_the_cluster_serves() {
+    let hidden = Fake::start();
+    hidden.on_txn(|_| None);
+    let relay = Relay::start([127, 0, 0, 1], &[hidden.address()]).await.unwrap();
+    let other = free_address();
+    let options = Options::new([format!("http://{}", relay.address()), format!("http://{other}")]);
+    let client = new_client(Options { call_timeout: HOUR, lag_timeout: HOUR, ..options });
+
+    // The other member starts later, so that the write goes to the first.
+    let cutting = async {
+        until(|| hidden.txns() == 1).await;
+        let other = Fake::start_at(other);
+        until(|| client.connected() == 2).await;
+        relay.cut();
+        other
+    };
+    let (outcome, other) = tokio::join!(client.txn(write()), cutting);
+
+    assert_eq!(outcome.unwrap_err(), Error::Unknown(Reason::TimedOutByConnectionLoss));
+    assert_eq!(other.txns(), 0, "the write is not repeated");
+    client.txn(write()).await.expect("the other member applies the next write");
+}
+
 /// etcd checks for a leader only when a read arrives.
 #[tokio::test]
 async fn read_leaves_a_member_that_has_lost_its_leader_before_any_timeout() {

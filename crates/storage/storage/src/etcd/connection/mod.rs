@@ -5,7 +5,7 @@
 //!     |        |      '- CallStream   small calls on one gRPC stream, if the member offers it
 //!     |        '- connector     background task that connects and reconnects
 //!     |               '- verdict   whether the member is fit for work
-//!     |- LeaderChecks           end the wait for a leader that was replaced
+//!     |- WriteChecks            end the wait for a member that was replaced or can't be reached
 //!     |- continuity             rejects members with another history
 //!     |    '- first_history     which history a new client starts with
 //!     '- changed                wakes calls that wait for a connection, or for a fitter member
@@ -26,7 +26,7 @@ use super::client::Tasks;
 
 pub(super) use self::pool::{Pool, Purpose, TriedMembers};
 pub(super) use self::session::Session;
-pub(super) use session::leader_replaced;
+pub(super) use session::response_lost;
 
 /// Starts to connect to all endpoints.
 pub(super) fn start(pool: Pool, tasks: &Tasks) -> Arc<Pool> {

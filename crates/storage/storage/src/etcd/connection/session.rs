@@ -3,17 +3,18 @@
 use super::call_stream::CallStream;
 use super::pool::{Pool, Purpose, TriedMembers};
 use super::verdict::Verdict;
+use crate::Reason;
 use crate::dial::Transport;
 use crate::etcd::client::Options;
 use http::Uri;
 use parking_lot::Mutex;
-use pintle_wire::etcdserverpb::StatusRequest;
 use pintle_wire::etcdserverpb::auth_client::AuthClient;
 use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
+use pintle_wire::etcdserverpb::{MemberListRequest, StatusRequest};
 use pintle_wire::pintle::history::history_client::HistoryClient;
 use pintle_wire::pintle::scan::scan_client::ScanClient;
 use pintle_wire::pintle::tenants::tenants_client::TenantsClient;
@@ -60,7 +61,7 @@ pub(in crate::etcd) struct Session {
     pub(in crate::etcd) progress: bool,
     pub(super) transport: Transport,
     pub(super) verdict: Mutex<Verdict>,
-    leader_checks: LeaderChecks,
+    write_checks: WriteChecks,
 }
 
 impl Session {
@@ -93,7 +94,7 @@ impl Session {
             progress,
             transport: transport.clone(),
             verdict: Mutex::new(Verdict::Fit),
-            leader_checks: LeaderChecks::default(),
+            write_checks: WriteChecks::default(),
         })
     }
 
@@ -116,18 +117,18 @@ impl Drop for Session {
 /// Time between the checks while a write waits, and timeout of their requests.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Ends the wait for a leader that was replaced and does not know it. A frozen leader, or one without power, closes no
-/// connection. A follower gives up on it after the election, and so must a client that has sent a write directly.
+/// Ends the wait for a write whose response will not come. A member that is frozen, or behind a firewall that drops
+/// packets, closes no connection.
 ///
 /// The checks of one session. All waiting writes share them.
 #[derive(Debug, Default)]
-struct LeaderChecks {
+struct WriteChecks {
     last_begun: Mutex<Option<Instant>>,
-    /// Number of checks that have found the member replaced.
+    /// Number of checks that have found the member replaced or unreachable.
     failed: AtomicU64,
 }
 
-impl LeaderChecks {
+impl WriteChecks {
     /// Returns whether the caller is to run the next check.
     fn begin(&self) -> bool {
         let mut last_begun = self.last_begun.lock();
@@ -139,29 +140,56 @@ impl LeaderChecks {
     }
 }
 
-/// Completes when no response to a write can be expected from the session's member. Never completes unless that is the
-/// leader at first.
-pub(in crate::etcd) async fn leader_replaced(pool: &Pool, session: &Session) {
-    if !pool.is_leader(session) {
+/// Completes when no response to a write can be expected from the session's member, and says why.
+pub(in crate::etcd) async fn response_lost(pool: &Pool, session: &Session) -> Reason {
+    // Only another member can show that.
+    if pool.members.len() == 1 {
         std::future::pending::<()>().await;
     }
 
-    let checks = &session.leader_checks;
+    let was_leader = pool.is_leader(session);
+    let checks = &session.write_checks;
     let failed_before = checks.failed.load(Ordering::Relaxed);
     while checks.failed.load(Ordering::Relaxed) == failed_before {
         sleep(CHECK_INTERVAL).await;
 
         // Boxed, because this future is a part of every write.
-        if checks.begin() && Box::pin(has_unnoticed_successor(pool, session)).await {
+        if checks.begin() && Box::pin(is_lost(pool, session, was_leader)).await {
             checks.failed.fetch_add(1, Ordering::Relaxed);
         }
     }
+
+    let is_replaced = was_leader && !pool.is_leader(session);
+    if is_replaced { Reason::TimedOutByLeaderFailure } else { Reason::TimedOutByConnectionLoss }
 }
 
-async fn has_unnoticed_successor(pool: &Pool, session: &Session) -> bool {
+async fn is_lost(pool: &Pool, session: &Session, was_leader: bool) -> bool {
     let others = TriedMembers::default().with(session.member);
     let Some(other) = pool.connected(Purpose::Call, others) else { return false };
-    let LeaderReport::Known(leader) = reported_leader(&other).await else { return false };
+    (was_leader && has_unnoticed_successor(pool, session, &other).await)
+        || is_unreachable(session, &other).await
+}
+
+/// Whether a member stays silent although the cluster serves. A leader that only pauses stops the cluster too, so its
+/// writes keep waiting.
+async fn is_unreachable(session: &Session, other: &Session) -> bool {
+    if session.verdict() != Verdict::Silent {
+        return false;
+    }
+
+    let reads = session.transport.reads();
+    let mut cluster = other.cluster.clone();
+    let confirmed = timeout(CHECK_INTERVAL, cluster.member_list(MemberListRequest { linearizable: true }));
+    if !matches!(confirmed.await, Ok(Ok(_))) {
+        return false;
+    }
+
+    sleep(2 * CHECK_INTERVAL).await;
+    session.transport.reads() == reads
+}
+
+async fn has_unnoticed_successor(pool: &Pool, session: &Session, other: &Session) -> bool {
+    let LeaderReport::Known(leader) = reported_leader(other).await else { return false };
     if Some(leader) == session.id {
         return false;
     }
