@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::session::Session;
+use super::verdict::VerdictLog;
 use crate::dial::Endpoint;
 
 /// How long other members are preferred after a failed call.
@@ -34,6 +35,7 @@ pub(super) struct State {
     /// A learner only serves serializable reads.
     pub(super) learner: bool,
     pub(super) progress: Option<bool>,
+    pub(super) verdict_log: VerdictLog,
 }
 
 impl std::fmt::Debug for State {

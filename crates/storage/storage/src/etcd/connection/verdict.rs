@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use pintle_retry::{next_tick, steady_tick};
 use pintle_wire::etcdserverpb::{MemberListRequest, StatusRequest};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::member::Member;
 use super::pool::Pool;
@@ -24,6 +24,10 @@ const QUIET_MAX: Duration = Duration::from_millis(250);
 /// Time in which a member that was asked must send any byte. It need not be the response, which may wait behind a large one.
 /// A member that responds to none of its calls for as long is busy.
 const SILENCE_MAX: Duration = Duration::from_millis(500);
+/// Number of timers into which that time is divided. However long this process does not run, it uses up only one of them.
+const SILENCE_STEPS: u32 = 10;
+/// Least time between two warnings about a member.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of comparisons of revisions within the lag timeout.
 const CHECKS_PER_TIMEOUT: u32 = 3;
 /// Number of probes in a row to which a leaderless member has responded with `no leader`. One may fall into an election.
@@ -128,15 +132,26 @@ async fn ask<T>(
     call: impl Future<Output = T>,
 ) -> Option<T> {
     let reads = session.transport.reads();
-    let mut call = pin!(timeout(patience, call));
-    if let Ok(response) = timeout(SILENCE_MAX, &mut call).await {
-        return response.ok();
+    let deadline = Instant::now() + patience;
+    let mut call = pin!(call);
+    tokio::select! {
+        biased;
+        response = &mut call => return Some(response),
+        () = wait_out_silence() => {}
     }
 
     if session.transport.reads() == reads {
         publish(pool, session, Verdict::Silent);
     }
-    call.await.ok()
+    timeout_at(deadline, call).await.ok()
+}
+
+/// Waits for [`SILENCE_MAX`] of the time in which this process runs. A starved one would otherwise judge a member before
+/// it has sent the request, or read the response.
+async fn wait_out_silence() {
+    for _ in 0..SILENCE_STEPS {
+        sleep(SILENCE_MAX / SILENCE_STEPS).await;
+    }
 }
 
 /// The verdict about a member that still sends.
@@ -154,15 +169,43 @@ fn unless_silent(member: &Member, lag: &Lag, leaderless_probes: u32) -> Verdict 
 
 fn publish(pool: &Pool, session: &Session, verdict: Verdict) {
     let previous = std::mem::replace(&mut *session.verdict.lock(), verdict);
-    let endpoint = pool.member(session).address();
-    match verdict {
-        Verdict::Fit | Verdict::Busy if !previous.is_unfit() => return,
-        _ if previous == verdict => {}
-        Verdict::Fit | Verdict::Busy => tracing::info!(%endpoint, "etcd member is fit again"),
-        _ => tracing::warn!(%endpoint, "etcd member is {}; preferring the others", verdict.name()),
+    let member = pool.member(session);
+    let endpoint = member.address();
+    let news = member.state.lock().verdict_log.news(verdict);
+    match news {
+        Some(Verdict::Fit | Verdict::Busy) => tracing::info!(%endpoint, "etcd member is fit again"),
+        Some(unfit) => tracing::warn!(%endpoint, "etcd member is {}; preferring the others", unfit.name()),
+        None => {}
     }
+
     // Also for an unchanged bad verdict, because another member may have become usable since.
-    pool.changed.send_modify(|count| *count += 1);
+    if verdict.is_unfit() || previous.is_unfit() {
+        pool.changed.send_modify(|count| *count += 1);
+    }
+}
+
+/// What the log says about a member. On an overloaded machine, the verdict changes every few seconds.
+#[derive(Debug, Default)]
+pub(super) struct VerdictLog {
+    /// The verdict of the last line, if that was a warning.
+    unfit: Option<Verdict>,
+    last_warning: Option<Instant>,
+}
+
+impl VerdictLog {
+    /// Returns the verdict if it is to be logged now. A warning that is held back follows later, if it is still true.
+    fn news(&mut self, verdict: Verdict) -> Option<Verdict> {
+        if !verdict.is_unfit() {
+            return self.unfit.take().map(|_| verdict);
+        }
+
+        let is_too_soon = self.last_warning.is_some_and(|at| at.elapsed() < WARNING_INTERVAL);
+        if is_too_soon || self.unfit == Some(verdict) {
+            return None;
+        }
+        *self = VerdictLog { unfit: Some(verdict), last_warning: Some(Instant::now()) };
+        Some(verdict)
+    }
 }
 
 /// Compares the revision of a member with that of the cluster one lag timeout ago.
@@ -184,5 +227,41 @@ impl Lag {
         self.cluster_revisions.push_back(pool.note_revision(self.applied));
         self.is_lagging = self.cluster_revisions.pop_front().is_some_and(|oldest| self.applied < oldest);
         self.compared = Instant::now();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt;
+    use tokio::time::advance;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_of_this_process_is_no_silence_of_the_member() {
+        let mut silence = pin!(wait_out_silence());
+        assert!(silence.as_mut().now_or_never().is_none());
+
+        advance(10 * SILENCE_MAX).await;
+
+        let resumed = Instant::now();
+        silence.await;
+        assert!(resumed.elapsed() > SILENCE_MAX / 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_member_gets_one_warning_a_minute() {
+        let mut log = VerdictLog::default();
+        assert_eq!(log.news(Verdict::Busy), None);
+        assert_eq!(log.news(Verdict::Silent), Some(Verdict::Silent));
+        assert_eq!(log.news(Verdict::Fit), Some(Verdict::Fit));
+
+        for verdict in [Verdict::Silent, Verdict::Fit, Verdict::Silent] {
+            assert_eq!(log.news(verdict), None);
+        }
+
+        advance(WARNING_INTERVAL).await;
+        assert_eq!(log.news(Verdict::Silent), Some(Verdict::Silent), "it has stayed silent");
+        advance(WARNING_INTERVAL).await;
+        assert_eq!(log.news(Verdict::Silent), None);
     }
 }
