@@ -1,9 +1,10 @@
-//! When a stop returns, the member has left its real files, whoever still holds its handle.
+//! When a stop returns, the member no longer uses its files, even if clones of its handle still exist.
 
 use crate::fixtures::{TIMEOUT, count_keys, get_all, in_process_options, put};
 use crate::{contents_below, files_below};
 use pintle_raftstore::node::{DataDirError, Node, StartError};
 use pintle_raftstore::peers::InProcessTransport;
+use pintle_raftstore::state_machine::ApplyError;
 use pintle_raftstore::store::{ReadError, Store};
 use std::fs::File;
 use std::path::Path;
@@ -61,6 +62,7 @@ async fn another_member_starts_at_once_and_the_old_handle_changes_nothing() {
     let stopped = contents_below(directory.path());
     assert!(old.put(put("late", "")).await.is_err());
     assert!(old.snapshot_now().await.is_err());
+    assert!(matches!(old.store().apply(Vec::new()), Err(ApplyError::Closed)));
     assert!(old.store().defragment().is_err());
     assert!(old.store().receive().is_err());
     assert!(old.make_room_for_history(1).is_err());

@@ -122,9 +122,12 @@ pub enum SnapshotError {
     /// The receiver of the snapshot stopped reading or was too slow.
     #[error("snapshot aborted: {0}")]
     Aborted(&'static str),
-    /// The store is closed, or an earlier entry could not be applied.
+    /// The store is closed.
     #[error("can't create a snapshot: the member has stopped")]
-    Stopped,
+    Closed,
+    /// The state may be inconsistent.
+    #[error("can't create a snapshot: an entry of the log could not be applied")]
+    ApplyFailed,
 }
 
 impl SnapshotFile {

@@ -152,9 +152,12 @@ pub enum ApplyError {
     /// The state database can't be written.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The store is closed, or has stopped after an earlier error.
-    #[error("the store is closed, or an earlier entry could not be applied")]
-    Stopped,
+    /// The member has stopped.
+    #[error("the store is closed")]
+    Closed,
+    /// The store has stopped after an earlier error.
+    #[error("the store has stopped because an earlier entry could not be applied")]
+    EarlierEntryFailed,
 }
 
 impl Default for State {

@@ -1,6 +1,6 @@
 //! Applying log entries to the state. They are decoded before the state is locked.
 
-use super::shared::{Shared, StoreState};
+use super::shared::{Shared, Stopped, StoreState};
 use super::{ApplyResult, EntryContent, Store};
 use crate::counters::Counters;
 use crate::crash_point::CrashPoint;
@@ -45,9 +45,7 @@ impl Store {
     /// If an entry is not newer than the last applied one, because the log is broken then.
     pub fn apply_batch(&self, batch: EntryBatch) -> Result<Vec<ApplyResult>, ApplyError> {
         let _one_at_a_time = self.shared.applying.lock();
-        if self.shared.is_stopped() {
-            return Err(ApplyError::Stopped);
-        }
+        self.shared.unless_stopped(())?;
 
         let guard = PanicGuard(&self.shared);
         let applied = apply_all(&self.shared, batch);
@@ -55,7 +53,7 @@ impl Store {
         if let Err(ApplyError::Damaged(damaged)) = &applied {
             self.shared.damage.get_or_init(|| damaged.clone());
         }
-        let outcome = applied.inspect_err(|_| self.shared.stop())?;
+        let outcome = applied.inspect_err(|_| self.shared.stop(Stopped::ApplyFailed))?;
 
         // Watchers need not wait for the state database. The entries are committed, so after a crash they are applied
         // again, with the same revisions.
@@ -77,7 +75,7 @@ struct PanicGuard<'a>(&'a Shared);
 impl Drop for PanicGuard<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.0.stop();
+            self.0.stop(Stopped::ApplyFailed);
         }
     }
 }
@@ -290,7 +288,7 @@ impl Store {
                 EntryContent::Membership(bytes) => DecodedEntry::Membership(bytes),
                 EntryContent::Command(bytes) => {
                     // Skipping the entry would make this member's state differ from that of the others.
-                    let command = decode(bytes).inspect_err(|_| self.shared.stop())?;
+                    let command = decode(bytes).inspect_err(|_| self.shared.stop(Stopped::ApplyFailed))?;
                     if !batch.is_long() {
                         batch.work += self.work(&command);
                     }

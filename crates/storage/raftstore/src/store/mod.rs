@@ -44,7 +44,7 @@ use crate::watch::{WatchOptions, Watcher};
 use bytes::Bytes;
 use compaction_gc::CompactionGc;
 use parking_lot::Mutex;
-use shared::{Shared, StoreState};
+use shared::{Shared, Stopped, StoreState};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -307,7 +307,7 @@ impl Store {
     /// # Errors
     /// [`DiskError`] if the state database lacks entries.
     pub(crate) fn close(&self) -> Result<(), DiskError> {
-        self.shared.stop();
+        self.shared.stop(Stopped::Closed);
         self.compaction_gc.cancel();
         self.shared.with_records(Records::close)
     }

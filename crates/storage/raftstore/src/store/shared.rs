@@ -8,8 +8,8 @@ use crate::key_index::{ChangeId, Damaged, LeaseRecord, Span};
 use crate::log::{EntryId, SyncedEntries};
 use crate::records::{Records, StateMetadata};
 use crate::snapshots::SnapshotError;
-use crate::state_machine::State;
 use crate::state_machine::auth::Rights;
+use crate::state_machine::{ApplyError, State};
 use crate::watch::{WatchSource, WatcherGroups};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -27,8 +27,8 @@ pub(super) struct Shared {
     pub(super) rights_changed: watch::Sender<()>,
     pub(super) pins: Pins,
     pub(super) counters: Arc<Counters>,
-    /// Set when the store is closed, or when an entry could not be applied, so that the state may be inconsistent.
-    stopped: AtomicBool,
+    /// The first reason for which the store has stopped.
+    stopped: OnceLock<Stopped>,
     /// The first damaged record that was confirmed.
     pub(super) damage: OnceLock<Damaged>,
     pub(super) options: Options,
@@ -54,24 +54,41 @@ pub(super) struct Shared {
     pub(super) installing: AtomicUsize,
 }
 
-/// The store has stopped during a read.
-#[derive(Debug)]
-pub(super) struct Stopped;
+/// Why the store serves no more requests.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Stopped {
+    /// Its member has stopped.
+    Closed,
+    /// An entry could not be applied, so the state may be inconsistent.
+    ApplyFailed,
+}
+
+impl From<Stopped> for ApplyError {
+    fn from(stopped: Stopped) -> ApplyError {
+        match stopped {
+            Stopped::Closed => ApplyError::Closed,
+            Stopped::ApplyFailed => ApplyError::EarlierEntryFailed,
+        }
+    }
+}
 
 impl From<Stopped> for ReadError {
-    fn from(Stopped: Stopped) -> ReadError {
+    fn from(_: Stopped) -> ReadError {
         ReadError::Stopped
     }
 }
 
 impl From<Stopped> for SnapshotError {
-    fn from(Stopped: Stopped) -> SnapshotError {
-        SnapshotError::Stopped
+    fn from(stopped: Stopped) -> SnapshotError {
+        match stopped {
+            Stopped::Closed => SnapshotError::Closed,
+            Stopped::ApplyFailed => SnapshotError::ApplyFailed,
+        }
     }
 }
 
 impl From<Stopped> for DefragmentError {
-    fn from(Stopped: Stopped) -> DefragmentError {
+    fn from(_: Stopped) -> DefragmentError {
         DefragmentError::Interrupted
     }
 }
@@ -114,7 +131,7 @@ impl Shared {
             rights_changed: watch::Sender::new(()),
             pins: Pins::default(),
             counters,
-            stopped: AtomicBool::new(false),
+            stopped: OnceLock::new(),
             damage: OnceLock::new(),
             options,
             log: OnceLock::new(),
@@ -152,17 +169,17 @@ impl Shared {
     }
 
     pub(super) fn is_stopped(&self) -> bool {
-        self.stopped.load(Ordering::Acquire)
+        self.stopped.get().is_some()
     }
 
     /// Returns the outcome of a read, unless the store has stopped. A read from a closed disk would look like damage.
     pub(super) fn unless_stopped<T>(&self, outcome: T) -> Result<T, Stopped> {
-        if self.is_stopped() { Err(Stopped) } else { Ok(outcome) }
+        self.stopped.get().map_or(Ok(outcome), |stopped| Err(*stopped))
     }
 
     /// Makes all further requests fail.
-    pub(super) fn stop(&self) {
-        self.stopped.store(true, Ordering::Release);
+    pub(super) fn stop(&self, reason: Stopped) {
+        self.stopped.get_or_init(|| reason);
         self.watcher_groups.stop();
     }
 }

@@ -115,9 +115,7 @@ impl Store {
     /// Returns the header of a snapshot and the records to write.
     fn header(&self) -> Result<(SnapshotHeader, Arc<Records>), SnapshotError> {
         let inner = self.shared.state.read();
-        if self.shared.is_stopped() {
-            return Err(SnapshotError::Stopped);
-        }
+        self.shared.unless_stopped(())?;
         if inner.applied.is_none() {
             return Err(SnapshotError::Empty);
         }

@@ -28,7 +28,7 @@ fn an_io_error_stops_the_store_and_the_log_restores_its_state() {
         assert!(store.flush().is_err());
         let error = everything(&store, 0).unwrap_err();
         assert_eq!(error, ReadError::Stopped);
-        assert!(matches!(store.apply(Vec::new()), Err(ApplyError::Stopped)));
+        assert!(matches!(store.apply(Vec::new()), Err(ApplyError::EarlierEntryFailed)));
 
         drop(store);
         world.volume.newest().unwrap().lose_power(|| true);
