@@ -32,16 +32,22 @@ impl Inner {
         }
         self.fail(FatalError::Consensus("consensus has stopped".to_owned()));
 
-        let inner = Arc::clone(self);
-        let closing = executor::blocking(move || {
-            if let Err(error) = inner.store.close() {
-                // The missing records are applied again from the log.
-                tracing::warn!(%error, "can't flush the state database; the next start uses the log");
+        // The missing records are applied again from the log.
+        let store = Arc::clone(&self.store);
+        match executor::blocking(move || store.close()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "can't flush the state database; the next start uses the log")
             }
-            inner.gate.close();
-        });
-        if let Err(error) = closing.await {
-            tracing::error!(%error, "can't close the state database; the next start uses the log");
+            Err(error) => {
+                tracing::error!(%error, "can't close the state database; the next start uses the log")
+            }
+        }
+
+        // In a task of its own, so that the directory is released even if the store has panicked.
+        let gate = Arc::clone(&self.gate);
+        if let Err(error) = executor::blocking(move || gate.close()).await {
+            tracing::error!(%error, "can't close the data directory; it may stay locked until this process ends");
         }
     }
 }
