@@ -267,7 +267,9 @@ impl Host {
         }
 
         let ProcessResults { started, failed } = std::mem::take(&mut *running.results.lock());
-        if let Some(failed) = failed.filter(|_| !self.ignores_failure) {
+        if let Some(failed) = failed
+            && !self.ignores_failure
+        {
             return ProcessEvent::Ended(failed);
         }
 

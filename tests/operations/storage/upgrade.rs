@@ -76,7 +76,8 @@ async fn previous_release_rebuilds_a_new_cluster_from_its_log() {
     assert_eq!(all_keys(&plan.storage()).await.len(), 1);
 }
 
-/// Release 0.4 is the last one that can hold a cluster below version 3. No member runs beside it, so all stop first.
+/// Release 0.4 is the last one that can hold a cluster below version 3. A member of this release can't be in one cluster
+/// with members of 0.4, so all of them stop first.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_that_release_0_4_held_back_are_upgraded_together_without_the_limit() {
     let directory = Directory::new();

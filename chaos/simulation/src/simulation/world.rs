@@ -124,13 +124,15 @@ impl World {
             (world.simulation.net.trace(), progress)
         };
 
-        let (mut last, mut since) = (activity(self), self.now());
+        let mut last_activity = activity(self);
+        let mut quiet_since = self.now();
         self.expect("the members don't come to rest", |world| {
             let current = activity(world);
-            if current != last {
-                (last, since) = (current, world.now());
+            if current != last_activity {
+                last_activity = current;
+                quiet_since = world.now();
             }
-            world.now() >= since + QUIET
+            world.now() >= quiet_since + QUIET
         });
     }
 

@@ -84,7 +84,9 @@ fn a_founder_of_an_earlier_release_starts_with_the_flags_of_its_grown_cluster() 
         ["format", "cluster", "member", "token"].map(|name| format!(r#""{name}": {}"#, current[name]));
     write_file(root, MEMBER_FILE, format!(r#"{{"unproven": true, {}}}"#, fields.join(", ")).as_bytes());
 
-    world.restart_with(FOUNDER, |options| drop(options.members.insert("1".to_owned(), vec![url(1)])));
+    world.restart_with(FOUNDER, |options| {
+        options.members.insert("1".to_owned(), vec![url(1)]);
+    });
 
     world.retry(|world| world.put(FOUNDER, "key", "new"));
     assert!(world.node(FOUNDER).is_in_raft());
