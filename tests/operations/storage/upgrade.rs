@@ -117,11 +117,8 @@ async fn restored_member_is_downgraded() {
     let members = restore_members(&formats::fixture(PREVIOUS_RELEASE, "backup.db"), &plan, &directory).await;
     put(&plan, "restored".to_owned()).await;
     let revision = plan.storage().revision().await.unwrap();
-    let is_snapshot = |name: &str| name.ends_with(".snapshot");
-    let names = || std::fs::read_dir(data.join("snapshots")).unwrap().map(|entry| entry.unwrap().file_name());
-    eventually!(names().filter(|name| name.to_str().is_some_and(is_snapshot)).count() == 2).await;
     drop(members);
-    // Without its state database, the member applies all entries after its newest snapshot.
+    // Without its state database, the member applies the first revision again.
     std::fs::remove_dir_all(data.join("state")).unwrap();
 
     let _member = plan.start_program(&old, 0, &data, &[]);

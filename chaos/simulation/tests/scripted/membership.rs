@@ -31,7 +31,7 @@ fn leader_that_has_removed_itself_makes_no_further_change() {
 }
 
 #[test]
-fn joint_consensus_of_a_dead_leader_is_completed() {
+fn a_stored_joint_consensus_serves_and_ends_with_the_repeated_change() {
     let mut world = World::new().members(3).start();
     let (old, followers @ [follower, _]) = world.roles();
     let leader = world.id(old);
@@ -39,7 +39,7 @@ fn joint_consensus_of_a_dead_leader_is_completed() {
     let before: Vec<u64> = members.iter().map(|member| member.id).collect();
     let after: Vec<u64> = before.iter().copied().filter(|id| *id != leader).collect();
 
-    // A leader of 0.4 removes itself with two entries. It dies when one follower has the first.
+    // A leader of 0.4 removed itself with two entries, so a log may end with the first.
     world.kill(old);
     let term = world.node(follower).leadership().term;
     let last = world.node(follower).progress().last;
@@ -56,6 +56,10 @@ fn joint_consensus_of_a_dead_leader_is_completed() {
     };
     world.begin(follower, move |node| node.append_for_peer(stream::iter([Ok(request)]).boxed()).count());
 
+    world.retry(|world| world.put(follower, "key", "value"));
+    assert_eq!(world.node(follower).voter_sets().len(), 2);
+
+    remove_member(&mut world, follower, leader).unwrap();
     let completed = [BTreeSet::from_iter(after)];
     world.run_until(|world| followers.iter().all(|member| world.node(*member).voter_sets() == completed));
 }

@@ -171,9 +171,8 @@ impl Client {
         let _spinner = spinner("reading the history");
         let request = Request::builder().uri(format!("{PATH}?history=true"));
         let report = match self.api.body(request).await {
-            // Release 0.4 ignores the parameter, and responds with a page.
             Ok(body) => serde_json::from_slice(&body)
-                .map_err(|_| "the API server is of an earlier release".to_owned()),
+                .map_err(|error| format!("the API server has sent an invalid report: {error}")),
             Err(error) => Err(self.failure(error).to_string()),
         };
         report.unwrap_or_else(|problem| OldValuesReport { values: Vec::new(), problems: vec![problem] })

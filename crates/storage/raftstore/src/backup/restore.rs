@@ -20,7 +20,6 @@ use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
 use crate::records::StateMetadata;
 use crate::snapshots::{self, SnapshotError, SnapshotHeader};
-use crate::state_machine::auth::Rights;
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
@@ -135,10 +134,6 @@ impl NewMember {
         let is_discarded = options.discard_auth && header.metadata.has_rights();
         if is_discarded {
             header.metadata.rights = Default::default();
-            // This version has added nothing else, so an earlier release can run the result.
-            if header.metadata.cluster_version == Rights::CLUSTER_VERSION {
-                header.metadata.cluster_version -= 1;
-            }
         }
 
         let InitialMembers { member, token, members } =

@@ -86,7 +86,7 @@ pub enum NodeError {
         /// The limit.
         limit: Limit,
     },
-    /// A tenant whose clients still run was probably removed by mistake. A member of 0.4 would show them an empty cluster.
+    /// A tenant whose clients still run was probably removed by mistake.
     #[error(
         "pintle: clients of the removed tenant with this name are still connected; \
          bring it back with `pintle ctl tenant restore`, or stop them"

@@ -258,8 +258,8 @@ impl Node {
         self.inner.member(id).is_some()
     }
 
-    /// IDs of the voters as this member knows them. A quorum is a majority of each set; there are two while
-    /// the voters change.
+    /// IDs of the voters as this member knows them. A quorum is a majority of each set; there are two only
+    /// in a log that an earlier release has left in the middle of a change.
     pub fn voter_sets(&self) -> Vec<BTreeSet<u64>> {
         self.inner.consensus.voter_sets()
     }

@@ -113,7 +113,7 @@ impl Node {
             Ok(entry_id) => {
                 let read = pintle_wire::pintle::raft::LogId { term: entry_id.term, index: entry_id.index };
                 let term_nonce = self.inner.consensus.term_nonce(read.term);
-                Ok(wire::ReadIndexResponse { read: Some(read), is_streaming: true, term_nonce })
+                Ok(wire::ReadIndexResponse { read: Some(read), term_nonce })
             }
             Err(ConsensusError::NotLeader(leader)) => Err(PeerError::Rejected(Rejection::NotLeader(leader))),
             Err(error) => Err(unavailable(&error.to_string())),

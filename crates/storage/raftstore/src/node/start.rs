@@ -347,7 +347,7 @@ impl Node {
         node.run(disk_stall::watch(Arc::clone(&inner)));
         let consensus = inner.consensus.clone();
         node.run(async move { consensus.run_timers().await });
-        node.run(members::complete_changes(Arc::clone(&inner)));
+        node.run(members::promote_new_voters(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));
         node.run(crate::node::requests::first_revision::log_after_restore(Arc::clone(&inner)));
         node.run(telemetry::measure_round_trips(Arc::clone(&inner)));

@@ -1,9 +1,8 @@
 //! Followers that lack entries which they have acknowledged, as their leader sees them. When openraft learns of such a
 //! conflict, it sends the entries again.
 //!
-//! It may learn of it only if the entries never counted for a commit, or the member knows of its loss and does not
-//! vote freely. Any other member could help to elect a leader that lacks acknowledged writes. The leader reports the loss to it, and
-//! it restarts to recover from it.
+//! It may learn of it only if the entries never counted for a commit. Otherwise the member could help to elect a leader
+//! that lacks acknowledged writes. The leader reports the loss to it, and it restarts to recover from it.
 
 use super::types::LogId;
 use parking_lot::Mutex;
@@ -41,12 +40,11 @@ pub(super) struct Conflict {
     pub(super) before: Acknowledged,
     /// Number of entries without which the follower has to repair its log.
     pub(super) required: u64,
-    pub(super) is_in_doubt: bool,
 }
 
 impl Acknowledged {
     fn admit(&mut self, follower: u64, conflict: &Conflict) -> bool {
-        let Conflict { missing, before, required, is_in_doubt } = *conflict;
+        let Conflict { missing, before, required } = *conflict;
 
         // A conflict at an entry that was never acknowledged is the normal search for where the logs match.
         if !self.contains(missing) {
@@ -57,20 +55,19 @@ impl Acknowledged {
         if !before.contains(missing) || before.reversions != self.reversions {
             return false;
         }
-        if missing < required && !is_in_doubt {
+        if missing < required {
             self.log_loss(follower, missing);
             return false;
         }
 
-        // A follower that knows of no loss must still have the entries that counted for a commit. If there are more of
-        // them now, the next request tells it so.
-        if !is_in_doubt && before.appended != self.appended {
+        // The follower must still have the entries that counted for a commit. If there are more of them now, the next
+        // request tells it so.
+        if before.appended != self.appended {
             return false;
         }
 
-        let kept = if is_in_doubt { 0 } else { required };
         let reversions = self.reversions + 1;
-        *self = Acknowledged { appended: kept, matched: kept, reversions, is_loss_logged: false };
+        *self = Acknowledged { appended: required, matched: required, reversions, is_loss_logged: false };
         true
     }
 

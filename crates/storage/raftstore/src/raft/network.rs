@@ -285,16 +285,15 @@ struct FollowerLog {
 impl FollowerLog {
     /// Converts a response for openraft.
     fn read(&self, response: AppendResponse) -> Rpc<AppendResult<Config>> {
-        let is_in_doubt = response.is_in_doubt;
         match read_appended(response).map_err(invalid_message)? {
-            Some(result) if self.admit(&result, is_in_doubt) => Ok(result),
+            Some(result) if self.admit(&result) => Ok(result),
             Some(_) => Err(RPCError::Unreachable(Unreachable::from_string("it lacks acknowledged entries"))),
             None => Err(RPCError::Unreachable(Unreachable::from_string("there is no room on its disk"))),
         }
     }
 
     /// Records a response. Returns whether openraft may get it.
-    fn admit(&self, result: &AppendResult<Config>, is_in_doubt: bool) -> bool {
+    fn admit(&self, result: &AppendResult<Config>) -> bool {
         let missing = match result {
             Ok(through) => {
                 self.acknowledgements.note_appended(self.id, self.term, *through);
@@ -304,7 +303,7 @@ impl FollowerLog {
             Err(AppendError::Conflict { log_id, .. }) => log_id.index,
         };
 
-        let conflict = Conflict { missing, before: self.before, required: self.required, is_in_doubt };
+        let conflict = Conflict { missing, before: self.before, required: self.required };
         self.acknowledgements.admit(self.id, self.term, &conflict)
     }
 }
@@ -412,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn conflict_at_an_acknowledged_entry_is_admitted_only_for_a_repair() {
+    fn conflict_at_an_acknowledged_entry_is_admitted_only_if_it_never_counted_for_a_commit() {
         let acknowledgements = Arc::new(Acknowledgements::default());
         let new_stream = || {
             let before = acknowledgements.of(2, 5);
@@ -424,26 +423,23 @@ mod tests {
         let conflict = conflict_at(74);
 
         let late_heartbeat = new_stream();
-        assert!(new_stream().admit(&conflict, false), "nothing was acknowledged yet");
-        assert!(new_stream().admit(&Ok(Some(entry(93))), false));
+        assert!(new_stream().admit(&conflict), "nothing was acknowledged yet");
+        assert!(new_stream().admit(&Ok(Some(entry(93)))));
 
-        assert!(!late_heartbeat.admit(&conflict, true), "the follower has caught up meanwhile");
-        assert!(!new_stream().admit(&conflict, false), "the follower does not know of its loss");
-
-        let late_heartbeat = new_stream();
-        assert!(new_stream().admit(&conflict, true));
-        assert!(new_stream().admit(&Ok(Some(entry(93))), false));
-        assert!(!late_heartbeat.admit(&conflict, true), "this loss was repaired already");
-
-        acknowledgements.note_installed(2, 5, Some(entry(200)));
-        assert!(new_stream().admit(&conflict_at(200), false));
-        assert!(!new_stream().admit(&conflict, false), "the follower has lost more than the snapshot");
+        assert!(!late_heartbeat.admit(&conflict), "the follower has caught up meanwhile");
+        assert!(!new_stream().admit(&conflict), "the follower has lost entries");
 
         acknowledgements.note_installed(2, 5, Some(entry(200)));
         let late_heartbeat = new_stream();
-        assert!(new_stream().admit(&Ok(Some(entry(210))), false));
-        let conflict = conflict_at(200);
-        assert!(!late_heartbeat.admit(&conflict, false), "later entries have counted for a commit");
+        assert!(new_stream().admit(&conflict_at(200)));
+        assert!(!new_stream().admit(&conflict), "the follower has lost more than the snapshot");
+
+        acknowledgements.note_installed(2, 5, Some(entry(200)));
+        assert!(!late_heartbeat.admit(&conflict_at(200)), "this loss was repaired already");
+
+        let late_heartbeat = new_stream();
+        assert!(new_stream().admit(&Ok(Some(entry(210)))));
+        assert!(!late_heartbeat.admit(&conflict_at(200)), "later entries have counted for a commit");
     }
 
     #[tokio::test]

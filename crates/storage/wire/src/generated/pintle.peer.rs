@@ -51,8 +51,6 @@ pub struct AppendRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AppendResponse {
-    #[prost(bool, tag = "5")]
-    pub is_in_doubt: bool,
     #[prost(bool, tag = "6")]
     pub cannot_reach_leader: bool,
     #[prost(oneof = "append_response::Outcome", tags = "1, 2, 3, 4")]
@@ -162,8 +160,6 @@ pub struct ReadIndexRequest {
 pub struct ReadIndexResponse {
     #[prost(message, optional, tag = "1")]
     pub read: ::core::option::Option<super::raft::LogId>,
-    #[prost(bool, tag = "2")]
-    pub is_streaming: bool,
     #[prost(fixed32, tag = "3")]
     pub term_nonce: u32,
 }

@@ -81,7 +81,7 @@ pub(super) async fn run(cluster: &Cluster, flags: &ConnectionArgs, args: &AddArg
     let is_abandoned =
         known.is_some() && rights.user(name).is_none() && page(&mut connection, name, None).await?.count == 0;
     if is_abandoned || (known.is_none() && value_of(&mut connection, removed_key(name)).await?.is_some()) {
-        identity::require_checking_members(cluster, name).await?;
+        identity::require_current_members(cluster, name).await?;
     }
 
     let is_only_limit =

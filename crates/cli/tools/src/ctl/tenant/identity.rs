@@ -5,11 +5,10 @@ use super::fence::Fence;
 use crate::ctl::cluster::{Cluster, Connection, WithoutQuorum};
 use bytes::Bytes;
 use pintle_command::failure::{Failure, failed};
-use pintle_raftstore::node::tenants::{CHECKS_IDS, ID_ORGANIZATION, id_prefix};
+use pintle_raftstore::node::tenants::{ID_ORGANIZATION, id_prefix};
 use pintle_storage::{KeyRange, Op, Txn};
 use pintle_wire::etcdserverpb as pb;
 use pintle_wire::pintle::tenants::GetRequest;
-use tonic::Response;
 
 /// The organization that the tenant's certificates must have; `None` if it has no ID.
 pub(super) async fn organization(connection: &mut Connection, name: &str) -> Result<Option<String>, Failure> {
@@ -29,27 +28,23 @@ pub(super) async fn restore(
     fence.write(connection, archived.into_iter().fold(deletions, |txn, key| txn.then(Op::put(key, "")))).await
 }
 
-/// Fails unless each member rejects the certificates of a former tenant. The reads are linearizable, so each member has
-/// then also applied the removal.
-pub(super) async fn require_checking_members(cluster: &Cluster, name: &str) -> Result<(), Failure> {
+/// Fails unless each member has applied the removal of a former tenant, and so rejects its certificates. A linearizable
+/// read shows that.
+pub(super) async fn require_current_members(cluster: &Cluster, name: &str) -> Result<(), Failure> {
     let targets = cluster.targets(true, WithoutQuorum::Fail).await?;
     targets.require_all_voters()?;
 
     for address in &targets.addresses {
-        let ask = async |member: &mut Connection| {
-            let response = member.tenants.get(GetRequest {}).await?;
-            Ok(Response::new(response.metadata().contains_key(CHECKS_IDS)))
-        };
-        let asked = async { cluster.connect(address).await.map_err(failed)?.call(ask).await };
-        let problem = match asked.await {
-            Ok(true) => continue,
-            Ok(false) => format!("{address} is of an earlier release, and would accept its certificates"),
-            Err(error) => format!("{address} may accept its certificates: {error}"),
-        };
-        return Err(Failure::with_help(
-            format!("{name} is the name of a former tenant, and {problem}"),
-            "choose another name, or wait until all members are upgraded and healthy",
-        ));
+        let read = async |member: &mut Connection| member.tenants.get(GetRequest {}).await;
+        let asked = async { cluster.connect(address).await.map_err(failed)?.call(read).await };
+        if let Err(error) = asked.await {
+            return Err(Failure::with_help(
+                format!(
+                    "{name} is the name of a former tenant, and {address} may accept its certificates: {error}"
+                ),
+                "choose another name, or wait until all members are healthy",
+            ));
+        }
     }
     Ok(())
 }

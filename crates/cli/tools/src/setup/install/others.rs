@@ -65,13 +65,7 @@ pub(super) async fn check_access_settings(bundle: &Bundle) -> Result<(), Failure
 
     let mut differences = String::new();
     for (host, page) in pages {
-        let published = access_digests(&page);
-        if published.is_empty() {
-            errln!(
-                "warning: {host} is of an earlier release, so its settings were not compared with this bundle"
-            );
-        }
-        for (flag, digest) in published {
+        for (flag, digest) in access_digests(&page) {
             if own.get(flag).is_some_and(|own| own != digest) && !bundle.issued.has_flag(flag, digest) {
                 differences += &format!("\n  --{flag} on {host}");
             }

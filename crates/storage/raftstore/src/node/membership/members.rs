@@ -16,7 +16,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-pub(in crate::node) use crate::node::membership::reconfigure::complete_changes;
+pub(in crate::node) use crate::node::membership::reconfigure::promote_new_voters;
 
 /// Timeout of a membership change.
 pub(in crate::node) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -137,8 +137,6 @@ impl Node {
 
         // The leader takes client URLs as the sign of a completed first start, so this member catches up first.
         self.linearize().await?;
-        // First, because nothing is repeated once the announcement is known.
-        self.inner.log_min_version().await?;
         self.inner.update(id, &announced, MemberPart::Attributes).await
     }
 
@@ -187,11 +185,10 @@ impl Inner {
         self.is_voting_or_waited.store(true, Ordering::Relaxed);
     }
 
-    /// Whether this member was added as a voter, and does not count for every quorum yet.
+    /// Whether this member was added as a voter, and does not vote yet.
     pub(in crate::node) fn is_joining(&self) -> bool {
         let own_id = self.identity.member;
-        self.member(own_id).is_some_and(|own| own.member.joins_as_voter)
-            && (self.consensus.is_learner(own_id) || self.consensus.is_in_joint_consensus())
+        self.member(own_id).is_some_and(|own| own.member.joins_as_voter) && self.consensus.is_learner(own_id)
     }
 
     /// Returns the connection to another member.

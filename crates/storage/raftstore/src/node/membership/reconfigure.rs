@@ -295,23 +295,6 @@ impl Inner {
         }
     }
 
-    /// Completes a change of the voters that a leader of 0.4 has begun.
-    async fn finish_change(&self) {
-        let _options = self.changing.lock().await;
-        // The previous holder of the lock may have been in the middle of a change.
-        if !self.consensus.leadership().is_leader || !self.consensus.is_in_joint_consensus() {
-            return;
-        }
-
-        match timeout(CHANGE_TIMEOUT, self.consensus.leave_joint_consensus()).await {
-            Ok(Ok(())) => tracing::info!("unfinished change of the voters completed"),
-            Ok(Err(error)) => {
-                tracing::debug!(%error, "can't complete a change of the voters yet; trying again")
-            }
-            Err(_) => tracing::debug!("can't complete a change of the voters yet; trying again"),
-        }
-    }
-
     /// Promotes new voters that have caught up.
     async fn promote_joined(&self) {
         let _options = self.changing.lock().await;
@@ -338,17 +321,11 @@ impl Inner {
     }
 }
 
-/// Completes changes that were interrupted: until then, a majority of the old voters is needed, too (Raft dissertation,
-/// section 4.3). Promotes new voters that have caught up.
-pub(in crate::node) async fn complete_changes(inner: Arc<Inner>) {
-    while inner.consensus.wait_for_unfinished_change().await.is_ok() {
+/// Promotes new voters that have caught up, whenever this member is the leader.
+pub(in crate::node) async fn promote_new_voters(inner: Arc<Inner>) {
+    while inner.consensus.wait_for_joining_voter().await.is_ok() {
         tokio::time::sleep(inner.timeouts.heartbeat).await;
-        if !inner.consensus.leadership().is_leader {
-            continue;
-        }
-        if inner.consensus.is_in_joint_consensus() {
-            inner.finish_change().await;
-        } else if inner.has_joining_voter() {
+        if inner.consensus.leadership().is_leader && inner.has_joining_voter() {
             inner.promote_joined().await;
         }
     }

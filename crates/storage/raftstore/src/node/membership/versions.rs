@@ -106,14 +106,6 @@ impl Inner {
         supported.min().unwrap_or_default().min(self.max_cluster_version())
     }
 
-    /// Logs the version at which this release begins. A member of release 0.4 begins at 0 and learns the version only
-    /// from the log. Below version 2 it can't store checkpoints of leases.
-    pub(in crate::node) async fn log_min_version(&self) -> Result<()> {
-        self.propose(Command::ClusterVersion(ClusterVersion { version: CLUSTER_VERSION_MIN }), None)
-            .await
-            .map(drop)
-    }
-
     /// Raises the cluster version to the first one with users, if all members agree to it.
     pub(in crate::node) async fn raise_version_for_rights(&self) -> Result<()> {
         let version = Rights::CLUSTER_VERSION;

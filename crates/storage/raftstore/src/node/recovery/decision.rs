@@ -52,8 +52,6 @@ pub struct Facts {
     pub has_data: bool,
     /// The random number with which this directory claims an ID.
     pub claimant: Option<u64>,
-    /// The ID whose claim a leader has accepted from this process. Release 0.4.0 does not record the claimant.
-    pub claimed: Option<u64>,
 }
 
 impl Facts {
@@ -316,10 +314,9 @@ fn check_membership(state: State, facts: &Facts, survey: &Survey, to_rejoin: Act
 fn join(state: State, facts: &Facts, may_replace: bool, survey: &Survey) -> (State, Action) {
     let Some(report) = survey.cluster_report(facts) else { return found(state, facts, survey) };
 
-    // While a leader of release 0.4.0 replaces a member, both the old and the new one have this address.
-    let mut listings = report.members.iter().filter(|listing| listing.address == facts.address);
-    let Some(listing) = listings.next() else { return (state, Action::Wait(Reason::NotListed)) };
-    let is_settled = report.is_confirmed && listings.next().is_none();
+    let Some(listing) = report.members.iter().find(|listing| listing.address == facts.address) else {
+        return (state, Action::Wait(Reason::NotListed));
+    };
 
     let key = MemberKey { cluster: report.cluster, member: listing.id };
     let had_id = !matches!(state, State::New | State::Contested);
@@ -336,7 +333,7 @@ fn join(state: State, facts: &Facts, may_replace: bool, survey: &Survey) -> (Sta
         // Row 4. This needs no majority, because a used ID stays used.
         return (state, Action::Refuse(Refusal::NotTold));
     };
-    if is_settled { (next, action) } else { (state, Action::Wait(Reason::NoMajority)) }
+    if report.is_confirmed { (next, action) } else { (state, Action::Wait(Reason::NoMajority)) }
 }
 
 /// Whether no directory has this ID. The members of a restored cluster have directories before they have ever started.
@@ -345,10 +342,7 @@ fn is_unused(facts: &Facts, report: &Report, listing: &Listing) -> bool {
 }
 
 fn is_claimed(facts: &Facts, listing: &Listing) -> bool {
-    match listing.claimant {
-        Some(claimant) => facts.claimant == Some(claimant),
-        None => facts.claimed == Some(listing.id),
-    }
+    listing.claimant.is_some() && listing.claimant == facts.claimant
 }
 
 /// Founds a cluster if a majority of the *other* initial members has no data. A majority with this member would prove

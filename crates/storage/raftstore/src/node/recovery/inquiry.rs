@@ -121,9 +121,7 @@ impl Recovery {
             ..raft_wire::Member::default()
         };
         let leader = self.find_leader(key, survey).await?;
-        self.change(key, leader, survey, Change::Update(member)).await?;
-        *self.claimed.lock() = Some(key.member);
-        Ok(())
+        self.change(key, leader, survey, Change::Update(member)).await
     }
 
     /// Replaces a member by a learner with an unused ID. The next survey shows whether that has happened.

@@ -72,8 +72,6 @@ pub(super) struct Recovery {
     state: watch::Sender<State>,
     /// Held from a decision until its state is stored, so that `member.json` gets the states in their order.
     deciding: tokio::sync::Mutex<()>,
-    /// See [`Facts::claimed`].
-    claimed: Mutex<Option<u64>>,
     /// The last advice that this member has logged.
     last_advice: Mutex<Option<String>>,
     /// The first damage that the running member has found. It leaves Raft then, whatever its state.
@@ -104,7 +102,6 @@ impl Recovery {
             state: watch::Sender::new(member_file.state()),
             member_file,
             deciding: tokio::sync::Mutex::default(),
-            claimed: Mutex::default(),
             last_advice: Mutex::default(),
             damage: watch::Sender::new(None),
             contacted: Notify::new(),
@@ -181,7 +178,6 @@ impl Recovery {
             is_restarted: self.options.is_restarted,
             has_data,
             claimant: contents.claimant,
-            claimed: *self.claimed.lock(),
         }
     }
 

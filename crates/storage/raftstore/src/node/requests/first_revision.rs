@@ -14,8 +14,6 @@ use std::time::Duration;
 const BUMP: u64 = 1_000_000_000;
 /// Revisions from here on are times, after September 2001. No cluster gets that far by its writes.
 const CLOCK_MIN: u64 = 1_000_000_000_000_000;
-/// Delay before another attempt to write the snapshot.
-const SNAPSHOT_RETRY: Duration = Duration::from_secs(30);
 
 /// The revision that a restore stores, if clients have seen those up to `seen`. The first revision will be above it.
 pub(crate) fn lower_bound(seen: u64) -> u64 {
@@ -38,25 +36,13 @@ fn choose(lower_bound: u64, since_epoch: Duration) -> u64 {
     }
 }
 
-/// Logs the first revision if this member becomes the leader of a restored state, and then takes a snapshot of it.
+/// Logs the first revision if this member becomes the leader of a restored state.
 pub(in crate::node) async fn log_after_restore(inner: Arc<Inner>) {
     tokio::select! {
         biased;
-        waited = inner.wait_for_first_revision() => {
-            if waited.is_err() {
-                return;
-            }
-        }
-        () = inner.propose_first_revision() => return,
-    }
-
-    // Release 0.4 does not know the command. With a newer snapshot it never has to apply it, after a downgrade or as a
-    // new member.
-    while inner.store.newest_snapshot().is_some_and(|newest| newest.compacted > newest.revision) {
-        if let Err(error) = inner.write_snapshot().await {
-            tracing::warn!(%error, "can't write the first snapshot after the restore; trying again");
-            tokio::time::sleep(SNAPSHOT_RETRY).await;
-        }
+        // After an error, consensus has stopped.
+        _ = inner.wait_for_first_revision() => {}
+        () = inner.propose_first_revision() => {}
     }
 }
 

@@ -1,8 +1,7 @@
 //! Tells the certificates of a tenant from those of a former tenant with its name.
 //!
 //! A tenant that reuses a name gets a random ID, and the first tenant with a name has none. A certificate belongs to the
-//! tenant if both have the same ID, or if both have none. The ID is in the name of a key, so the check reads no disk, and
-//! members of 0.4 replicate it.
+//! tenant if both have the same ID, or if both have none. The ID is in the name of a key, so the check reads no disk.
 
 use super::life_cycle::STATE_PREFIX;
 use crate::node::auth::login::random_bytes;
@@ -16,7 +15,7 @@ use std::sync::Arc;
 /// A certificate names its tenant's ID in an organization that begins with this.
 pub const ID_ORGANIZATION: &str = "pintle:tenant:";
 
-/// Metadata of the response to `Tenants.Get`, from a member that checks the IDs of tenants. Release 0.4 does not.
+/// Metadata of the response to `Tenants.Get`. Without it, the `pintle ctl` of 0.5 gives no tenant the name of a former one.
 pub const CHECKS_IDS: &str = "pintle-checks-tenant-ids";
 
 /// Below this prefix is one key that ends with the tenant's ID, or none. It stays after a removal, for a restore.

@@ -5,8 +5,8 @@
 //!                                                               removed --restore--> closed
 //! ```
 //!
-//! Keys outside of all tenants hold the state. So a backup has the state that belongs to its other keys, a transaction
-//! can compare it, and members of 0.3 replicate it.
+//! Keys outside of all tenants hold the state. So a backup has the state that belongs to its other keys, and a
+//! transaction can compare it.
 
 use crate::key_index::Span;
 use crate::node::{Node, NodeError, Result};

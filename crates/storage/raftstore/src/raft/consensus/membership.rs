@@ -66,34 +66,17 @@ impl Consensus {
         self.change(change).await
     }
 
-    /// Whether this member knows of a joint consensus, in which majorities of both the old and the new voters are
-    /// needed. Only leaders of 0.4 begin one.
-    pub fn is_in_joint_consensus(&self) -> bool {
-        self.metrics.borrow_watched().membership_config.membership().get_joint_config().len() > 1
-    }
-
-    /// Waits until this member leads a cluster that is in a joint consensus, or has a learner that was added as a
-    /// voter.
+    /// Waits until this member leads a cluster with a learner that was added as a voter.
     ///
     /// # Errors
     /// [`Stopped`](ConsensusError::Stopped).
-    pub async fn wait_for_unfinished_change(&self) -> Result<(), ConsensusError> {
-        let unfinished = self.wait_for_role(|role| {
+    pub async fn wait_for_joining_voter(&self) -> Result<(), ConsensusError> {
+        let joining = self.wait_for_role(|role| {
             let membership = role.membership_config.membership();
             let is_joining = |id: u64| membership.get_node(&id).is_some_and(|member| member.joins_as_voter);
-            let is_joint = membership.get_joint_config().len() > 1;
-            role.state.is_leader() && (is_joint || membership.non_write_voter_ids().any(is_joining))
+            role.state.is_leader() && membership.non_write_voter_ids().any(is_joining)
         });
-        unfinished.await.map(drop)
-    }
-
-    /// Completes a joint consensus with the new set of voters.
-    ///
-    /// # Errors
-    /// As [`add_learner`](Self::add_learner).
-    pub async fn leave_joint_consensus(&self) -> Result<(), ConsensusError> {
-        // Changes during a joint consensus apply to the new set of voters.
-        self.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
+        joining.await.map(drop)
     }
 
     /// No change adds or removes more than one voter, so it is a single entry (Raft dissertation, section 4.1).

@@ -94,7 +94,7 @@ impl Consensus {
     }
 
     /// Passes a batch to openraft, without the proposals that a CORRUPT alarm forbids. The state machine can't reject
-    /// those instead, because members of 0.4 would apply them.
+    /// those instead, because the members of the previous release would apply them, and their states would differ.
     async fn submit(&self, batch: Vec<PendingProposal>) -> Result<(), ConsensusError> {
         let mut term_without_alarm = self.term_without_alarm.lock().await;
         let (term, has_alarm) = match *term_without_alarm {
