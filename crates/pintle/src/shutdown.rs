@@ -5,6 +5,7 @@ use crate::systemd;
 use pintle_apiserver::ShutdownSignals;
 use pintle_command::failure::Failure;
 use pintle_command::signals::Signals;
+use pintle_tools::ctl::exit_at_once;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -17,7 +18,7 @@ pub(crate) struct ShutdownListener {
 }
 
 /// Exit status after a second signal, same as kube-apiserver.
-const SECOND_SIGNAL_STATUS: i32 = 1;
+const SECOND_SIGNAL_STATUS: u8 = 1;
 
 static WAS_REQUESTED: AtomicBool = AtomicBool::new(false);
 
@@ -48,11 +49,11 @@ impl ShutdownListener {
 
             tokio::select! {
                 () = tokio::time::sleep(delay) => tokens.begun.cancel(),
-                () = signals.next() => std::process::exit(SECOND_SIGNAL_STATUS),
+                () = signals.next() => exit_at_once(SECOND_SIGNAL_STATUS),
             }
 
             signals.next().await;
-            std::process::exit(SECOND_SIGNAL_STATUS);
+            exit_at_once(SECOND_SIGNAL_STATUS);
         });
         Ok(ShutdownListener { stopping, _listening: listening })
     }

@@ -2,6 +2,7 @@
 
 use crate::support::{put, restore_members};
 use pintle_storage::Storage;
+use pintle_testkit::eventually;
 use pintle_testkit::process::{Signal, signal};
 use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Directory, pintle};
@@ -128,6 +129,37 @@ async fn further_signals_do_not_end_the_cleanup_of_check() {
 
     assert_eq!(ended.code(), Some(143), "{ended:?}");
     assert_eq!(paths_below(&scratch).first(), None);
+}
+
+/// No command handles signals itself. This one has made its directory, and waits for a pipe to which nobody writes.
+#[tokio::test]
+async fn copy_of_a_cluster_removes_its_temporary_files_on_a_signal() {
+    let directory = Directory::new();
+    fs::create_dir(directory.path().join("archive")).unwrap();
+    assert!(Command::new("mkfifo").arg(directory.path().join("key")).status().unwrap().success());
+    let has_scratch = || {
+        let paths = paths_below(directory.path());
+        paths.iter().any(|path| path.to_string_lossy().contains("pintle-scratch-"))
+    };
+
+    // The hangup that nohup ignores must not end it.
+    let mut command = Command::new("nohup");
+    command.arg(pintle()).args([
+        "dev",
+        "--from=archive",
+        "--archive-key-file=key",
+        "--data-dir=data",
+        "--port=0",
+    ]);
+    command.current_dir(directory.path()).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut child = command.spawn().unwrap();
+    eventually!(has_scratch()).await;
+
+    signal(child.id(), Signal::HUP);
+    signal(child.id(), Signal::TERM);
+    let ended = tokio::task::spawn_blocking(move || child.wait().unwrap()).await.unwrap();
+    assert!(!has_scratch());
+    assert_eq!(ended.code(), Some(143), "{ended:?}");
 }
 
 mod long {

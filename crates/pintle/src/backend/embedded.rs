@@ -19,13 +19,11 @@ use pintle_raftstore::serve::{Listener, ServerTls, TlsFiles, serve};
 use pintle_raftstore::store::MemoryLimits;
 use pintle_storage::{Limits, Storage};
 use pintle_telemetry::ScrapeHook;
+use pintle_tools::ctl::ScratchDir;
 use std::collections::BTreeMap;
-use std::fs::Permissions;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -138,12 +136,10 @@ impl EmbeddedNode {
     }
 
     /// Serves the etcd API in a new directory that only this user can enter, and that lasts as long as the result.
-    async fn serve_backups(&self) -> Result<TempDir, Failure> {
-        let mut builder = tempfile::Builder::new();
-        builder.prefix("pintle-").permissions(Permissions::from_mode(0o700));
+    async fn serve_backups(&self) -> Result<ScratchDir, Failure> {
         // A container with a read-only root has /dev/shm, too, and systemd's PrivateTmp does not hide it.
-        let directory = builder.tempdir_in("/dev/shm").or_else(|_| builder.tempdir());
-        let directory = directory.map_err(|error| Failure::Other(error.to_string()))?;
+        let directory =
+            ScratchDir::make(Path::new("/dev/shm")).or_else(|_| ScratchDir::make(&std::env::temp_dir()))?;
 
         let url =
             self.serve(&format!("unix://{}", directory.path().join(SOCKET).display()), &[], None).await?;

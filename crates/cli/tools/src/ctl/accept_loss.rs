@@ -4,6 +4,7 @@ use super::args::AcceptLossArgs;
 use super::check::{describe_entry, in_scratch};
 use super::print::{Format, Table, outln};
 use super::progress;
+use super::scratch_dir::PartFile;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::backup::{self, Accepted, BackupError, Remains, Summary};
 use std::collections::BTreeSet;
@@ -12,16 +13,17 @@ use std::path::{Path, PathBuf};
 /// Restores an only member in its place or, with `--save`, saves the newest of the directories as a backup.
 pub(super) fn run(args: &AcceptLossArgs) -> Result<(), Failure> {
     let scratch = args.scratch.as_deref();
-    match (args.directories.clone(), args.save.clone()) {
+    match (&args.directories, &args.save) {
         (_, Some(file)) if file.symlink_metadata().is_ok() => Err(Failure::with_help(
             format!("{} exists already", file.display()),
             "choose a new file for --save",
         )),
         (directories, Some(file)) => {
-            in_scratch(scratch, move |scratch| save_newest(&directories, &file, scratch))?
+            let _part = PartFile::of(file)?;
+            in_scratch(scratch, |scratch| save_newest(directories, file, scratch))?
         }
         (directories, None) if directories.len() == 1 => {
-            in_scratch(scratch, move |scratch| restore_in_place(&directories[0], scratch))
+            in_scratch(scratch, |scratch| restore_in_place(&directories[0], scratch))
         }
         (_, None) => Err(Failure::with_help(
             "only the directory of a cluster's only member can be restored in its place",

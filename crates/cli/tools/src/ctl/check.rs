@@ -36,8 +36,7 @@ struct Finding<'a> {
 
 /// Verifies a data directory, and prints the results. Fails if a file is damaged or the directory is not whole.
 pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
-    let directory = args.directory.clone();
-    let check = move |scratch: &Path| backup::check(&directory, scratch, &mut progress::of_stages());
+    let check = |scratch: &Path| backup::check(&args.directory, scratch, &mut progress::of_stages());
     let report = in_scratch(args.scratch.as_deref(), check)?;
 
     print(&report, format);
@@ -53,14 +52,13 @@ pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
 }
 
 /// Runs blocking work on the directories of stopped members. It gets a temporary directory in `parent`.
-pub(super) fn in_scratch<T: Send + 'static>(
+pub(super) fn in_scratch<T>(
     parent: Option<&Path>,
-    work: impl FnOnce(&Path) -> Result<T, BackupError> + Send + 'static,
+    work: impl FnOnce(&Path) -> Result<T, BackupError>,
 ) -> Result<T, Failure> {
     let scratch = ScratchDir::make(parent.unwrap_or(&std::env::temp_dir()))?;
-    let path = scratch.path().to_owned();
 
-    scratch.run(move || work(&path))?.map_err(|error| match error {
+    work(scratch.path()).map_err(|error| match error {
         BackupError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, "stop that process first"),
         BackupError::Io { ref path, .. } if path.starts_with(scratch.path()) => {
             Failure::with_help(error, "choose a directory with more free space with --scratch")

@@ -1,10 +1,10 @@
 //! `snapshot export`: converts a backup to an etcd snapshot.
 
 use super::args::SnapshotExportArgs;
-use super::interrupt;
 use super::print::{Fields, Format, json, outln};
 use super::progress;
-use super::snapshot::{part_path, unwritable};
+use super::scratch_dir::PartFile;
+use super::snapshot::unwritable;
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::create_private;
@@ -23,19 +23,12 @@ struct Written {
 
 /// Converts a backup to an etcd snapshot. The file gets its name only when it is complete and synced.
 pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failure> {
-    let part = part_path(&args.etcd_file)?;
-    let file = create_private(&part).map_err(|error| unwritable(&args.etcd_file, &error))?;
-    let remove = || drop(fs::remove_file(&part));
+    let part = PartFile::of(&args.etcd_file)?;
+    let file = create_private(part.path()).map_err(|error| unwritable(&args.etcd_file, &error))?;
 
-    let backup = args.file.clone();
-    let path = part.clone();
-    let export = move || backup::export(&backup, &path, file, &mut progress::of_stages());
-    let exported = interrupt::run(|_| remove(), export).and_then(|exported| {
-        let exported = exported.map_err(failed)?;
-        fs::rename(&part, &args.etcd_file).map_err(|error| unwritable(&args.etcd_file, &error))?;
-        Ok(exported)
-    });
-    let Exported { revision, keys, leases, auth } = exported.inspect_err(|_| remove())?;
+    let Exported { revision, keys, leases, auth } =
+        backup::export(&args.file, part.path(), file, &mut progress::of_stages()).map_err(failed)?;
+    fs::rename(part.path(), &args.etcd_file).map_err(|error| unwritable(&args.etcd_file, &error))?;
     if auth.tenants > 0 {
         errln!(
             "warning: etcd has no tenants, so their limits are lost; their users, roles and keys are kept"

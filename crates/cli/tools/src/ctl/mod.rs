@@ -47,12 +47,12 @@ pub(crate) use archive::restore::save_moment;
 pub use args::CtlArgs;
 pub use certs::RenewCertificates;
 pub use etcdctl_syntax::normalize;
+pub use interrupt::{exit_at_once, finish_interrupted};
 pub(crate) use machines::{MemberChange, remove_member_at};
 pub use move_resources::Transfer;
 pub(crate) use progress::of_stages as show_stages;
 pub(crate) use revoke::read_certificates;
-pub(crate) use scratch_dir::ScratchDir;
-pub use scratch_dir::finish_interrupted;
+pub use scratch_dir::ScratchDir;
 
 use args::{AlarmCommand, CtlCommand, EndpointCommand, MemberCommand, SnapshotCommand};
 use cluster::Cluster;

@@ -5,18 +5,18 @@ use super::args::{SnapshotRestoreArgs, SnapshotStatusArgs};
 use super::cluster::{Cluster, Connection};
 use super::print::{Fields, Format, Table, bytes, json, outln};
 use super::progress::{self, Progress};
+use super::scratch_dir::PartFile;
 use futures_util::StreamExt;
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::initial_cluster::initial_members;
-use pintle_command::pki::{check_replaceable, create_private};
-use pintle_command::signals::Signals;
+use pintle_command::pki::create_private;
 use pintle_raftstore::backup::{self, AuthSummary, BackupError, RestoreOptions, Restored, Status};
 use pintle_wire::etcdserverpb::SnapshotRequest;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
@@ -48,30 +48,8 @@ pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> 
 
 /// Saves a backup of this member. The file gets its name only when it is complete, verified and synced.
 pub(super) async fn save_from(connection: Connection, file: &Path) -> Result<(), Failure> {
-    let part = part_path(file)?;
-    let mut signals = Signals::new()?;
-
-    let saved = tokio::select! {
-        saved = save_as(connection, &part, file) => saved,
-        () = signals.next() => Err(failed("interrupted; nothing was saved")),
-    };
-    if saved.is_err() {
-        // An incomplete file that can't be removed is harmless.
-        let _ = fs::remove_file(&part);
-    }
-    saved
-}
-
-/// Name of a file until it is complete. Fails if it could not take the place of `file` then.
-pub(super) fn part_path(file: &Path) -> Result<PathBuf, Failure> {
-    check_replaceable(file)?;
-
-    let mut part = file.as_os_str().to_owned();
-    part.push(".part");
-    Ok(part.into())
-}
-
-async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(), Failure> {
+    let part_file = PartFile::of(file)?;
+    let part = part_file.path();
     let mut progress = Progress::new();
     let endpoint = connection.endpoint.clone();
     let version = receive(connection, part, &mut progress).await?;

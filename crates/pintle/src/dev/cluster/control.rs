@@ -11,6 +11,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use pintle_command::failure::Failure;
 use pintle_command::{runtime, terminal};
+use pintle_tools::ctl::ScratchDir;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -154,7 +155,7 @@ pub(super) async fn serve(listener: UnixListener, execute: impl AsyncFn(Control)
 fn with_short_path<T>(home: &Path, open: impl Fn(&Path) -> io::Result<T>) -> io::Result<T> {
     match open(&home.join(SOCKET)) {
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-            let temporary = tempfile::tempdir()?;
+            let temporary = ScratchDir::make(&std::env::temp_dir()).map_err(io::Error::other)?;
             let link = temporary.path().join("d");
             std::os::unix::fs::symlink(std::path::absolute(home)?, &link)?;
             open(&link.join(SOCKET))

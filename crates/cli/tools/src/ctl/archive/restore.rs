@@ -8,12 +8,12 @@ use crate::ctl::scratch_dir::ScratchDir;
 use pintle_archive::{Archive, Keys, Moment, Reader, Selection, Span, Target, Timestamp};
 use pintle_command::errln;
 use pintle_command::failure::{Failure, failed};
+use pintle_command::runtime;
 use pintle_command::terminal::progress_bar;
 use pintle_raftstore::backup::{self, BackupBuilder, RestoreOptions, Restored};
 use pintle_raftstore::key_index::{ChangeId, Record, Version};
 use pintle_wire::pintle::tenants::AuthState;
 use std::path::{Path, PathBuf};
-use tokio::runtime::Handle;
 
 const HEADING: &str = "Restore from an archive";
 const SCRATCH_HELP: &str = "choose a directory with more free space with --scratch";
@@ -56,27 +56,25 @@ pub(in crate::ctl) fn run(
     let scratch = ScratchDir::make(&args.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
     options.backup = scratch.path().join("archive.db");
 
-    let url = url.to_owned();
-    let args = args.clone();
-    scratch.run(move || restore(&url, &args, options))?
+    let mut outcome = None;
+    runtime::block_on_multi_thread(async {
+        outcome = Some(restore(url, args, options).await?);
+        Ok(())
+    })?;
+    Ok(outcome.expect("a restore without an error has set it"))
 }
 
-/// Blocks a thread of the runtime.
-fn restore(
+/// Blocks the thread.
+async fn restore(
     url: &str,
     args: &FromArchiveArgs,
     mut options: RestoreOptions,
 ) -> Result<(Restored, Moment), Failure> {
-    let runtime = Handle::current();
-    let reader = runtime.block_on(args.key.reader(url))?;
-    let moment = runtime.block_on(reader.locate(args.target(), args.timeline)).map_err(failed)?;
+    let reader = args.key.reader(url).await?;
+    let moment = reader.locate(args.target(), args.timeline).await.map_err(failed)?;
     check_choice(&reader, &moment, args.target(), args.timeline)?;
-    let users = if options.discard_auth {
-        AuthState::default()
-    } else {
-        runtime.block_on(users(&reader, &moment))?
-    };
-    runtime.block_on(write_backup(&reader, &moment, users, &options.backup))?;
+    let users = if options.discard_auth { AuthState::default() } else { users(&reader, &moment).await? };
+    write_backup(&reader, &moment, users, &options.backup).await?;
 
     // Clients have seen the revisions after the target, too, and those of other timelines.
     options.undone_revisions = reader.highest_revision().saturating_sub(moment.position.revision);
