@@ -11,6 +11,7 @@ pub mod glob;
 pub mod go_syntax;
 pub mod initial_cluster;
 pub mod kubeconfig;
+pub mod output_path;
 pub mod pki;
 pub mod runtime;
 pub mod signals;

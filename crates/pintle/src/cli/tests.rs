@@ -34,6 +34,23 @@ fn time_without_quotes_or_with_a_sign_gets_advice() {
 }
 
 #[test]
+fn dash_is_no_path_for_output() {
+    for command in [
+        "ctl snapshot save",
+        "ctl snapshot rotate --keep=1",
+        "ctl snapshot export backup.db",
+        "ctl accept-loss data --save",
+        "ctl revoke old.crt --issuer=ca.crt --crl",
+        "kubeconfig alice --output",
+        "undelete deploy/web --save-plan",
+    ] {
+        let error = parse(&format!("pintle {command} -")).unwrap_err();
+        assert!(error.contains("does not write to standard output"), "{command}: {error}");
+        assert!(parse(&format!("pintle {command} ./-")).is_ok(), "{command}");
+    }
+}
+
+#[test]
 fn version_texts() {
     let own = format!("pintle {} (Kubernetes v1.36.2)", env!("CARGO_PKG_VERSION"));
     assert_eq!(output("pintle version"), format!("{own} commit unknown\n"));

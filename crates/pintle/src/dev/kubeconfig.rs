@@ -5,6 +5,7 @@ use super::credentials::Credentials;
 use super::data_dir::DataDir;
 use pintle_command::failure::Failure;
 use pintle_command::kubeconfig::text;
+use pintle_command::output_path;
 use pintle_command::pki::{make_directory, write_atomically};
 use std::io;
 use std::net::SocketAddr;
@@ -41,6 +42,7 @@ pub(super) fn write(
 /// If the file has something else than an earlier copy.
 pub(super) fn check_replaceable(path: &Path) -> Result<(), Failure> {
     let help = "give --kubeconfig the path of a new file; KUBECONFIG=FIRST:SECOND combines two";
+    output_path::parse(&path.to_string_lossy()).map_err(|reason| Failure::with_help(reason, help))?;
 
     // A device such as /dev/null would be replaced, and reading a pipe would block.
     if path.exists() && !path.is_file() {
@@ -86,6 +88,7 @@ mod tests {
         let failure = check_replaceable(Path::new("/dev/null")).unwrap_err().to_string();
 
         assert!(failure.starts_with("/dev/null: not a regular file"), "{failure}");
+        assert!(check_replaceable(Path::new("-")).unwrap_err().to_string().contains("standard output"));
     }
 
     #[test]

@@ -330,7 +330,7 @@ pub(super) enum SnapshotCommand {
     /// Save a snapshot of a running member to a file
     Save {
         /// Path of the new file
-        #[arg(value_name = "FILE")]
+        #[arg(value_name = "FILE", value_parser = pintle_command::output_path::parse)]
         file: PathBuf,
     },
     /// Save a snapshot under the current time in a directory, and delete the oldest ones there
@@ -362,7 +362,7 @@ pub(super) struct SnapshotExportArgs {
     /// Path of the backup
     pub(super) file: PathBuf,
     /// Path of the new etcd snapshot
-    #[arg(value_name = "ETCD FILE")]
+    #[arg(value_name = "ETCD FILE", value_parser = pintle_command::output_path::parse)]
     pub(super) etcd_file: PathBuf,
 }
 
@@ -442,7 +442,7 @@ pub(super) struct AcceptLossArgs {
     #[arg(value_name = "DIR", required = true)]
     pub(super) directories: Vec<PathBuf>,
     /// Save the newest directory as a backup in this new file, from which all members are then restored
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = pintle_command::output_path::parse)]
     pub(super) save: Option<PathBuf>,
     /// Directory for temporary copies of the state, which can't be opened read-only; needs space for two
     #[arg(long, value_name = "DIR")]

@@ -26,7 +26,7 @@ pub(super) struct RevokeArgs {
     #[arg(long, value_name = "NUMBER", value_parser = serial_number)]
     serial: Vec<SerialNumber>,
     /// File with the revocation list, which servers read with --client-crl-file
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = pintle_command::output_path::parse)]
     crl: PathBuf,
     /// Create the file if it does not exist
     #[arg(long)]

@@ -24,7 +24,7 @@ const HELP: &str = "choose a writable directory with enough free space";
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct SnapshotRotateArgs {
     /// Directory of the backups of one cluster; created if missing
-    #[arg(value_name = "DIR")]
+    #[arg(value_name = "DIR", value_parser = pintle_command::output_path::parse)]
     directory: PathBuf,
     /// Number of backups to keep, including the new one
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]

@@ -35,7 +35,7 @@ pub struct KubeconfigArgs {
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = validity_seconds)]
     validity: u32,
     /// File to write; USER.conf if not set
-    #[arg(long, short, value_name = "FILE")]
+    #[arg(long, short, value_name = "FILE", value_parser = pintle_command::output_path::parse)]
     output: Option<PathBuf>,
     /// Directory of `pintle init`
     #[arg(long, value_name = "DIR", default_value = "cluster")]

@@ -77,7 +77,7 @@ struct UndoArgs {
     #[arg(long)]
     apply: bool,
     /// Save the plan in a new file, which has the values of Secrets
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["apply", "plan"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["apply", "plan"], value_parser = pintle_command::output_path::parse)]
     save_plan: Option<PathBuf>,
     /// Use a saved plan
     #[arg(long, value_name = "FILE")]
