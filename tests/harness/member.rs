@@ -23,6 +23,9 @@ const HEALTHY_MAX: Duration = Duration::from_secs(120);
 /// of a cluster begins after half of it at the earliest.
 const PATIENT_ELECTION_TIMEOUT: &str = "--election-timeout=3000";
 
+/// Lets a member have users although its peer URL has no TLS. Earlier releases would reject the flag.
+pub const ALLOW_OPEN_STORAGE: &str = "PINTLE_ALLOW_OPEN_STORAGE";
+
 /// URLs of the members of a cluster.
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -103,7 +106,9 @@ impl Plan {
         );
         let has_own_timeout = flags.iter().any(|flag| flag.starts_with("--election-timeout"));
         let server = server.with(self.election_timeout.filter(|_| !has_own_timeout));
-        Process::spawn(server.with(flags).command().unwrap(), directory.with_extension("log"))
+        let mut command = server.with(flags).command().unwrap();
+        command.env(ALLOW_OPEN_STORAGE, "true");
+        Process::spawn(command, directory.with_extension("log"))
     }
 
     /// Runs `pintle ctl` with all endpoints and a command line, which is split at white space.

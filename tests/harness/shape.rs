@@ -85,7 +85,9 @@ fn start_shared_member(files: &Path) -> (String, Running) {
     let url = member.client_url.clone();
 
     let server = Server::member(&Program::Pintle(pintle().to_owned()), &storage, member, &files.join("data"));
-    let process = Process::spawn(server.command().unwrap(), files.join("log"));
+    let mut command = server.command().unwrap();
+    command.env(crate::member::ALLOW_OPEN_STORAGE, "true");
+    let process = Process::spawn(command, files.join("log"));
 
     let ctl = |line: &str| {
         let mut command = Command::new(pintle());

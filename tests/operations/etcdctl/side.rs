@@ -43,6 +43,7 @@ impl Side {
     pub(crate) async fn pintle_with(scheme: &str, flags: &[&str], etcdctl: &[&str]) -> Side {
         let mut command = Command::new(pintle());
         command.args(["storage", "--disk-reserve-bytes", "0", "-v", "4"]).args(flags);
+        command.env(pintle_tests::member::ALLOW_OPEN_STORAGE, "true");
         Side::start(scheme, command, etcdctl).await
     }
 

@@ -215,5 +215,5 @@ async fn users_of_etcd_are_reported(installation: &Installation) {
     let etcd_pod = "{kind: Pod, spec: {containers: [{command: [etcd, --data-dir=/data]}]}}";
     installation.files.write("etcd.yaml", etcd_pod);
     let ended = installation.preflight(&["etcd.yaml", "--allow-warnings", "--output=json"], &[]).await;
-    assert_messages(&super::report(&ended), "error", &["can't count the keys"]);
+    assert_messages(&super::report(&ended), "error", &["can't count the keys", "needs closed peer URLs"]);
 }

@@ -9,6 +9,7 @@ mod memory;
 mod metrics;
 mod migration;
 mod network;
+mod open_urls;
 mod repair;
 mod tls;
 mod upgrade;

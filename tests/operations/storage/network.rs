@@ -3,7 +3,7 @@
 use pintle_storage::Storage;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, ctl};
+use pintle_tests::member::{ALLOW_OPEN_STORAGE, Plan, ctl};
 use pintle_tests::{Directory, pintle};
 use std::net::{Ipv6Addr, TcpListener, TcpStream};
 use std::process::Command;
@@ -17,6 +17,7 @@ fn start(plan: &Plan, directory: &Directory, client_urls: &str) -> Process {
     let mut command = Command::new("sh");
     command.args(["-c", r#"ulimit -n 512 && exec "$0" "$@""#]).arg(pintle());
     command.args(["storage", "--disk-reserve-bytes=0", &directory.flag("--data-dir", "data")]);
+    command.env(ALLOW_OPEN_STORAGE, "true");
     command.args(["--listen-client-urls", client_urls, "--advertise-client-urls", &plan.clients[0]]);
     command.args(["--listen-peer-urls", &plan.peers[0], "--initial-advertise-peer-urls", &plan.peers[0]]);
     Process::spawn(command, directory.path().join("member.log"))

@@ -141,6 +141,8 @@ pub enum AllowedClients {
     CommonNames(Vec<String>),
     /// Certificates that are valid for one of these host names or IP addresses.
     Hosts(Vec<String>),
+    /// Certificates with any host name or IP address, as those of servers have.
+    AnyHost,
 }
 
 impl AllowedClients {
@@ -151,6 +153,10 @@ impl AllowedClients {
             AllowedClients::Hosts(hosts) => {
                 let names = certificate.parsed.extensions.names.as_ref();
                 hosts.iter().any(|host| names::verify_hostname(names, "", host).is_ok())
+            }
+            AllowedClients::AnyHost => {
+                let names = certificate.parsed.extensions.names.as_ref();
+                names.is_some_and(|names| !names.dns.is_empty() || !names.addresses.is_empty())
             }
         }
     }

@@ -2,11 +2,9 @@
 
 use super::logged;
 use super::manifest::ContainerCommand;
-use super::report::{Area, Report};
+use super::report::{Area, Finding, Report, Severity};
 use crate::storage::config::{Configuration, LogLine};
 use crate::storage::{self, StorageArgs};
-use clap::{Args, Command, FromArgMatches};
-use pintle_command::failure::Failure;
 
 const ERROR_HELP: &str = "Pintle's storage would not start; change or remove the flag";
 const WARNING_HELP: &str = "make sure that the cluster does not depend on it";
@@ -34,24 +32,21 @@ pub(super) fn check(command: &ContainerCommand, report: &mut Report) {
         }
     }
 
-    let (checked, warnings) = logged::warnings_of(|| storage::check(&parse(&configuration.words)?));
-    if let Err(error) = checked {
-        report.error(Area::Flags, format!("etcd: {error}"), ERROR_HELP);
+    let (checked, warnings) =
+        logged::warnings_of(|| storage::check(&StorageArgs::of_words(&configuration.words)?));
+    match checked {
+        Ok(None) => {}
+        Ok(Some(refusal)) => report.error_with_users(Finding::new(
+            Severity::Error,
+            Area::Flags,
+            &format!("etcd: {refusal}"),
+            ERROR_HELP,
+        )),
+        Err(error) => report.error(Area::Flags, format!("etcd: {error}"), ERROR_HELP),
     }
     for warning in warnings {
         report.warning(Area::Flags, format!("etcd: {warning}"), WARNING_HELP);
     }
-}
-
-fn parse(words: &[String]) -> Result<StorageArgs, Failure> {
-    let command = StorageArgs::augment_args(Command::new("storage")).no_binary_name(true);
-    let args =
-        command.try_get_matches_from(words).and_then(|matches| StorageArgs::from_arg_matches(&matches));
-    args.map_err(|error| {
-        // The other lines explain `--help`.
-        let text = error.render().to_string();
-        Failure::Usage(text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned())
-    })
 }
 
 #[cfg(test)]
@@ -67,5 +62,33 @@ mod tests {
 
         assert!(report.verdict(true).is_err());
         assert!(report.findings[0].message.contains("for a member with --cert-file"), "{report:?}");
+    }
+
+    #[test]
+    fn open_url_would_stop_the_member_unless_its_own_environment_allows_it() {
+        let mut command =
+            ContainerCommand::of_command_line(&["--listen-client-urls=http://0.0.0.0:2379".to_owned()]);
+        for (value, is_safe) in [("false", false), ("true", true)] {
+            command.environment = vec![("PINTLE_ALLOW_OPEN_STORAGE".to_owned(), value.to_owned())];
+            let mut report = Report::default();
+            check(&command, &mut report);
+            assert_eq!(report.verdict(true).is_ok(), is_safe, "{report:?}");
+        }
+    }
+
+    #[test]
+    fn open_peer_url_would_stop_a_member_with_users_in_any_order_of_the_manifests() {
+        let command =
+            ContainerCommand::of_command_line(&["--listen-peer-urls=http://localhost:2380".to_owned()]);
+        let mut report = Report::default();
+        check(&command, &mut report);
+        assert!(report.verdict(true).is_ok(), "{report:?}");
+        report.found_users();
+        assert!(report.verdict(true).is_err());
+
+        let mut report = Report::default();
+        report.found_users();
+        check(&command, &mut report);
+        assert!(report.verdict(true).is_err());
     }
 }

@@ -60,6 +60,10 @@ pub(super) struct Report {
     pub(super) is_change: bool,
     /// Version of the server with which flags, files and values were checked.
     pub(super) version: Option<KubernetesVersion>,
+    /// Whether the storage is known to have authentication enabled.
+    pub(super) has_users: bool,
+    /// Findings that count once that is known.
+    pub(super) with_users: Vec<Finding>,
 }
 
 #[derive(Serialize)]
@@ -82,6 +86,17 @@ impl Report {
     /// Adds an error.
     pub(super) fn error(&mut self, area: Area, message: impl ToString, help: &str) {
         self.add(Finding::new(Severity::Error, area, &message.to_string(), help));
+    }
+
+    /// Adds a finding that holds only if the storage has authentication enabled.
+    pub(super) fn error_with_users(&mut self, finding: Finding) {
+        if self.has_users { self.add(finding) } else { self.with_users.push(finding) }
+    }
+
+    /// Notes that the storage has authentication enabled.
+    pub(super) fn found_users(&mut self) {
+        self.has_users = true;
+        std::mem::take(&mut self.with_users).into_iter().for_each(|finding| self.add(finding));
     }
 
     /// Adds a warning.

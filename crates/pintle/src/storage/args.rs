@@ -6,7 +6,7 @@ use super::permanent;
 use super::tracing_args::TracingArgs;
 use crate::flags::value;
 use crate::logging;
-use clap::ArgAction;
+use clap::{ArgAction, Args, Command, FromArgMatches};
 use pintle_command::clock;
 use pintle_command::failure::Failure;
 use pintle_command::go_syntax::{self, duration};
@@ -127,6 +127,11 @@ pub(crate) struct StorageArgs {
     /// Limit of the cluster version, which keeps a downgrade possible; 0 means no limit
     #[arg(long, value_name = "VERSION", default_value_t = 0, value_parser = max_cluster_version)]
     pub(super) max_cluster_version: u32,
+    /// Serve client and peer URLs beyond loopback without client certificates, so that anybody who reaches them can read and
+    /// change all data [env: PINTLE_ALLOW_OPEN_STORAGE]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
+          default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
+    pub(super) allow_open_storage: bool,
     /// TLS certificate of the client URLs
     #[arg(long, value_name = "FILE")]
     pub(super) cert_file: Option<PathBuf>,
@@ -232,6 +237,27 @@ pub(crate) struct StorageArgs {
 }
 
 impl StorageArgs {
+    /// Parses the words of a [`Configuration`](super::config::Configuration).
+    ///
+    /// # Errors
+    /// [`Failure::Usage`] for the first invalid one.
+    pub(crate) fn of_words(words: &[String]) -> Result<StorageArgs, Failure> {
+        let command = StorageArgs::augment_args(Command::new("storage")).no_binary_name(true);
+        let args =
+            command.try_get_matches_from(words).and_then(|matches| StorageArgs::from_arg_matches(&matches));
+        args.map_err(|error| {
+            // The other lines explain `--help`.
+            let text = error.render().to_string();
+            Failure::Usage(text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned())
+        })
+    }
+
+    #[cfg(test)]
+    pub(super) fn of_line(line: &str) -> StorageArgs {
+        StorageArgs::of_words(&Vec::from_iter(line.split(' ').map(str::to_owned)))
+            .expect("the flags are valid")
+    }
+
     /// Options of the storage member.
     pub(super) fn options(&self) -> Result<Options, Failure> {
         if self.max_request_bytes > REQUEST_MAX {

@@ -8,6 +8,7 @@ pub(crate) mod etcd_data_dir;
 pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod metrics;
+mod open_urls;
 mod profiles;
 mod threads;
 pub(crate) mod tls;
@@ -24,6 +25,7 @@ use crate::systemd;
 use crate::telemetry;
 use crate::umask;
 use futures_util::future::join_all;
+use open_urls::PeerUrls;
 use pintle_command::failure::{Failure, failed};
 use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
 use pintle_raftstore::etcd_api;
@@ -85,13 +87,13 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
 }
 
 /// Validates the flags and reads the TLS files, as the start of a member does. Opens no port, and does not
-/// change the data directory.
+/// change the data directory. Returns what would stop the start only if the data has authentication enabled.
 ///
 /// # Errors
 /// The first that would stop the start.
-pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
+pub(crate) fn check(args: &StorageArgs) -> Result<Option<String>, Failure> {
     args.tracing.options()?;
-    args.options()?;
+    let options = args.options()?;
     args.retention()?;
     args.peers(None)?;
     for url in args.listen_metrics_urls.iter().filter(|url| !args.is_secure_metrics_url(url)) {
@@ -99,9 +101,8 @@ pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
     }
 
     let protocol = args.tls_protocol()?;
-    args.client_tls(&protocol)?;
-    args.peer_tls(&protocol)?;
-    Ok(())
+    args.peer_tls(&protocol, args.client_tls(&protocol)?.as_ref())?;
+    Ok(args.refusal_with_users(args.check_open_urls(&options)?))
 }
 
 /// Time for other members to finish their requests at a shutdown: a few round trips.
@@ -137,13 +138,15 @@ impl Member {
         let retention = args.retention()?;
         let protocol = args.tls_protocol()?;
         let client_tls = args.client_tls(&protocol)?;
-        let peer_tls = args.peer_tls(&protocol)?;
+        let peer_tls = args.peer_tls(&protocol, client_tls.as_ref())?;
         let peer_transport = args.peers(peer_tls.clone())?;
+        let peer_urls = args.check_open_urls(&options)?;
+        let auth_refusal = args.refusal_with_users(peer_urls).map(Arc::<str>::from);
 
         let clients = bind_for_clients(args, &args.listen_client_urls, client_tls.as_ref()).await?;
         let http_clients = bind_for_clients(args, &args.listen_client_http_urls, client_tls.as_ref()).await?;
         let mut peer_listeners = Vec::new();
-        for url in &args.listen_peer_urls {
+        for url in args.listen_peer_urls.iter().filter(|_| peer_urls == PeerUrls::Served) {
             peer_listeners.push(
                 bind(url, &args.listen_peer_urls, peer_tls.as_ref(), "--peer-cert-file and --peer-key-file")
                     .await?,
@@ -166,6 +169,11 @@ impl Member {
 
         let Some(started) = start_node(&options, &peer_transport, stop).await else { return Ok(None) };
         let node = started.map_err(start_failure)?;
+        if let Err(refusal) = check_stored(args, &node, peer_urls, auth_refusal.as_deref()).await {
+            node.stop().await;
+            return Err(refusal);
+        }
+
         node.set_strict_reconfig_check(args.strict_reconfig_check).await;
         let mut member = Member {
             _exported: metrics::export(&node),
@@ -183,13 +191,18 @@ impl Member {
         member.history.spawn(history::run(member.node.clone(), setting, member.archived.clone()));
 
         let open_peer_urls = args.open_peer_urls(client_tls.as_ref(), peer_tls.as_ref());
+        let open_peer_urls = open_peer_urls.filter(|_| peer_urls == PeerUrls::Served);
         if let Some(reason) = open_peer_urls
             && member.node.rights().is_enabled()
         {
             tracing::warn!(reason, "a user can get around its permissions by acting as a member");
         }
 
-        let service_options = etcd_api::Options { open_peer_urls, ..args.service_options() };
+        let service_options = etcd_api::Options {
+            open_peer_urls,
+            auth_refusal: auth_refusal.clone(),
+            ..args.service_options()
+        };
         let api = member.with_pages(etcd_api::routes(member.node.clone(), service_options), args);
         let pages = member.with_pages(Routes::default(), args);
 
@@ -239,6 +252,8 @@ impl Member {
         member.serving.spawn(async move {
             announce(&node, &name, urls).await;
             wait_for_quorum(&node).await;
+            // A new or outdated member knows the users only now.
+            check_users(&node, auth_refusal.as_deref())?;
             child::report_ready();
             std::future::pending().await
         });
@@ -292,6 +307,28 @@ impl Member {
         self.serving.shutdown().await;
         outcome
     }
+}
+
+/// Checks the peer URLs against what only the data tells, before any port is served.
+async fn check_stored(
+    args: &StorageArgs,
+    node: &Node,
+    peer_urls: PeerUrls,
+    auth_refusal: Option<&str>,
+) -> Result<(), Failure> {
+    if peer_urls == PeerUrls::Closed {
+        // The first member of a cluster that has grown may still name only itself.
+        if node.members(false).await.map_err(failed)?.len() > 1 {
+            args.check_peer_urls()?;
+        }
+        node.forbid_new_members(open_urls::NO_PEERS);
+        tracing::warn!("{}", open_urls::NO_PEERS);
+    }
+    check_users(node, auth_refusal)
+}
+
+fn check_users(node: &Node, auth_refusal: Option<&str>) -> Result<(), Failure> {
+    auth_refusal.filter(|_| node.rights().is_enabled()).map_or(Ok(()), |refusal| Err(permanent(refusal)))
 }
 
 /// Starts the member. While it waits for other members or for its directory, it serves no port, and tries again. Returns

@@ -20,20 +20,42 @@ impl StorageArgs {
         server(&self.cert_file, &self.key_file, ca, crl, self.client_cert_auth, allowed, protocol)
     }
 
-    /// TLS of the peer URLs.
-    pub(super) fn peer_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
-        let allowed = allowed_clients(&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname);
-        let ca = &self.peer_trusted_ca_file;
-        let crl = (&self.peer_crl_file, self.data_dir.join(PEER_CRL_COPY));
-        server(
-            &self.peer_cert_file,
-            &self.peer_key_file,
-            ca,
-            crl,
-            self.peer_client_cert_auth,
-            allowed,
-            protocol,
-        )
+    /// TLS of the peer URLs. `clients` is that of the client URLs.
+    pub(super) fn peer_tls(
+        &self,
+        protocol: &TlsProtocol,
+        clients: Option<&ServerTls>,
+    ) -> Result<Option<ServerTls>, Failure> {
+        let load = |allowed: AllowedClients| {
+            let ca = &self.peer_trusted_ca_file;
+            let crl = (&self.peer_crl_file, self.data_dir.join(PEER_CRL_COPY));
+            server(
+                &self.peer_cert_file,
+                &self.peer_key_file,
+                ca,
+                crl,
+                self.peer_client_cert_auth,
+                allowed,
+                protocol,
+            )
+        };
+        let peers = load(allowed_clients(&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname))?;
+
+        // kubeadm and Kamaji have one CA, and list no names. The certificate of a member then names a host, because it also
+        // serves the peer URLs, and those that they issue to clients name none.
+        if self.peers_accept_clients(clients, peers.as_ref()) && self.peer_client_cert_file.is_none() {
+            return load(AllowedClients::AnyHost);
+        }
+        Ok(peers)
+    }
+
+    /// Whether the flags let each certificate of a client pass as that of a member.
+    fn peers_accept_clients(&self, clients: Option<&ServerTls>, peers: Option<&ServerTls>) -> bool {
+        let authorities =
+            clients.and_then(ServerTls::authorities).zip(peers.and_then(ServerTls::authorities));
+        authorities.is_some_and(|(clients, peers)| clients.leads_to(&peers))
+            && self.peer_cert_allowed_cn.is_empty()
+            && self.peer_cert_allowed_hostname.is_empty()
     }
 
     /// Whether a URL of `--listen-metrics-urls` is served with the TLS settings of the client URLs.
@@ -50,14 +72,11 @@ impl StorageArgs {
         if self.listen_peer_urls.iter().any(|url| url.starts_with("http://")) {
             return Some("--listen-peer-urls has an http:// URL");
         }
-        let Some(peer_cas) = peers.and_then(ServerTls::authorities) else {
+        if peers.and_then(ServerTls::authorities).is_none() {
             return Some("--peer-trusted-ca-file is not set");
-        };
+        }
 
-        let shares_ca = clients.and_then(ServerTls::authorities).is_some_and(|cas| cas.leads_to(&peer_cas));
-        let checks_names =
-            !self.peer_cert_allowed_cn.is_empty() || !self.peer_cert_allowed_hostname.is_empty();
-        (shares_ca && !checks_names)
+        self.peers_accept_clients(clients, peers)
             .then_some("clients and peers have the same CA, or that of the peers has signed that of the clients, and --peer-cert-allowed-cn is not set")
     }
 

@@ -231,10 +231,24 @@ async fn client_certificates_are_restricted_by_name() {
         (AllowedClients::CommonNames(vec!["somebody".to_owned()]), false),
         (AllowedClients::Hosts(vec!["server".to_owned()]), true),
         (AllowedClients::Hosts(vec!["member".to_owned()]), false),
+        (AllowedClients::AnyHost, true),
     ] {
         let files = ServerFiles { allowed: allowed.clone(), ..pki.server_files(&pair) };
         let result = connect_and_echo(&ServerTls::load(files).unwrap(), &pki.client(Some(&pair))).await;
         assert_eq!(result.is_ok(), is_accepted, "{allowed:?}: {result:?}");
+    }
+}
+
+#[tokio::test]
+async fn certificate_that_names_no_host_can_be_excluded() {
+    let pki = Pki::new();
+    let member = pki.issue("server", &Identity::new("member"), &server_and_client());
+    let user = pki.issue("user", &Identity::new("user"), &Template { names: &[], ..server_and_client() });
+
+    for (allowed, is_accepted) in [(AllowedClients::Any, true), (AllowedClients::AnyHost, false)] {
+        let files = ServerFiles { allowed, ..pki.server_files(&member) };
+        let result = connect_and_echo(&ServerTls::load(files).unwrap(), &pki.client(Some(&user))).await;
+        assert_eq!(result.is_ok(), is_accepted, "{result:?}");
     }
 }
 

@@ -9,6 +9,26 @@ const PREFIX: &str = "ETCD_";
 /// Variables of etcd that are not flags.
 const OTHERS: [&str; 2] = ["ETCD_UNSUPPORTED_ARCH", "ETCD_VERSION"];
 
+/// The variable for `--allow-open-storage`. It is no setting of etcd, so a configuration file does not replace it: the owner of
+/// a generated file may have no other way to set the flag.
+const ALLOW_OPEN: &str = "PINTLE_ALLOW_OPEN_STORAGE";
+const ALLOW_OPEN_FLAG: &str = "allow-open-storage";
+
+/// The setting of [`ALLOW_OPEN`], unless `settings` has that flag.
+pub(super) fn allow_open(
+    flags: &EtcdFlags,
+    settings: &[Setting],
+    environment: &[(OsString, OsString)],
+) -> Option<Setting> {
+    let (_, value) = environment.iter().find(|(name, _)| name == ALLOW_OPEN)?;
+    let is_set = settings.iter().any(|setting| flags.is_same(&setting.name, ALLOW_OPEN_FLAG));
+    (!is_set).then(|| Setting {
+        name: ALLOW_OPEN_FLAG.to_owned(),
+        value: value.to_string_lossy().into_owned(),
+        origin: ALLOW_OPEN.to_owned(),
+    })
+}
+
 /// Whether the variable configures a member.
 pub(crate) fn is_variable(name: &OsStr) -> bool {
     name.as_encoded_bytes().starts_with(PREFIX.as_bytes())

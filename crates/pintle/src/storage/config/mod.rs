@@ -90,16 +90,19 @@ impl Configuration {
             }
         };
 
-        let settings = environment::add(&flags, settings, environment, &mut configuration.log_lines)?;
-        let settings = match settings.iter().find(|setting| setting.name == CONFIG_FILE) {
+        let environment = Vec::from_iter(environment);
+        let settings =
+            environment::add(&flags, settings, environment.iter().cloned(), &mut configuration.log_lines)?;
+        let mut settings = match settings.iter().find(|setting| setting.name == CONFIG_FILE) {
             Some(Setting { value, .. }) if !value.is_empty() => {
                 configuration.log_lines = vec![LogLine::Info(format!(
-                    "configuration read from {value}; all other flags and environment variables are ignored"
+                    "configuration read from {value}; all other flags and ETCD_* variables are ignored"
                 ))];
                 file::read(&flags, Path::new(value), &mut configuration.log_lines)?
             }
             _ => settings,
         };
+        settings.extend(environment::allow_open(&flags, &settings, &environment));
 
         for setting in feature_gates::expand(settings)? {
             configuration.add(&flags, setting)?;

@@ -144,6 +144,21 @@ fn configuration_file_replaces_all_other_sources() {
     assert!(read(&format!("--config-file={path}"), &[]).unwrap_err().contains("No such file"));
 }
 
+#[test]
+fn variable_allows_open_storage_unless_a_flag_decides() {
+    let file = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+    std::fs::write(&file, "name: a\n").unwrap();
+    let words = |line: &str, value: &str| {
+        read(line, &[("PINTLE_ALLOW_OPEN_STORAGE", value)]).map(|read| read.words.join(" "))
+    };
+
+    let from_file = words(&format!("--config-file={}", file.display()), "true");
+    assert_eq!(from_file.unwrap(), "--name=a --allow-open-storage=true");
+    assert_eq!(words("--allow-open-storage=false", "true").unwrap(), "--allow-open-storage=false");
+    assert_eq!(words("", "").unwrap(), "");
+    assert!(words("", "yes").unwrap_err().starts_with("invalid value for PINTLE_ALLOW_OPEN_STORAGE"));
+}
+
 /// A flag with its name of etcd 3.5 has precedence over the variable with its name of etcd 3.6.
 #[test]
 fn experimental_name_and_current_name_are_the_same_flag() {

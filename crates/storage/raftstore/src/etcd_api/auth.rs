@@ -22,6 +22,10 @@ type Reply<T> = Result<Response<T>, Status>;
 
 impl Auth for Service {
     async fn auth_enable(&self, request: Request<pb::AuthEnableRequest>) -> Reply<pb::AuthEnableResponse> {
+        if let Some(refusal) = self.options.auth_refusal.as_deref() {
+            return Err(Status::failed_precondition(refusal));
+        }
+
         let header = self.apply(request, |_| Change::Enabled(true)).await?;
         if let Some(reason) = self.options.open_peer_urls {
             tracing::warn!(reason, "a user can get around its permissions by acting as a member");

@@ -68,6 +68,8 @@ pub struct Options {
     pub bcrypt_cost: u32,
     /// Why the holder of a client certificate could act as a member at the peer URLs, if it could.
     pub open_peer_urls: Option<&'static str>,
+    /// Why authentication must not be enabled, with the way out.
+    pub auth_refusal: Option<Arc<str>>,
     /// The Common Names that the peer URLs accept. No tenant may have one of them.
     pub peer_names: Arc<[String]>,
 }
@@ -80,6 +82,7 @@ impl Default for Options {
             token_ttl: Duration::from_secs(5 * 60),
             bcrypt_cost: 10,
             open_peer_urls: None,
+            auth_refusal: None,
             peer_names: Arc::default(),
         }
     }
