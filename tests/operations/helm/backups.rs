@@ -7,7 +7,7 @@ use pintle_meta::Value;
 const VALUES: &str = "--set=storage.replicas=1,backup.enabled=true,backup.claimName=backups";
 
 #[tokio::test]
-async fn scheduled_backup_is_restored_beside_the_old_data() {
+async fn scheduled_backup_is_restored_and_no_rollback_undoes_that() {
     if !cli::is_installed().await {
         return;
     }
@@ -30,8 +30,23 @@ async fn scheduled_backup_is_restored_beside_the_old_data() {
     cluster.stop(member).await;
     cluster.run("restore-1-0").await.assert_success();
 
+    // Until a member has started on the restored data, a rollback cancels the restore.
+    cluster.render(&[VALUES]).await;
+    cluster.start_ready(member).await;
+    cluster.stop(member).await;
+
     cluster.render(&[VALUES, count]).await;
     cluster.start_ready(member).await;
     assert_eq!(cluster.ctl(&["get", "key"]).await.assert_success(), "key\nsaved\n");
-    assert!(cluster.node.claim("data-pintle-storage-0").join("data/member.json").exists());
+    cluster.stop(member).await;
+
+    cluster.render(&[VALUES]).await;
+    cluster
+        .run(MEMBERS[0])
+        .await
+        .assert_failure("data/superseded says that a restore has replaced this data");
+
+    cluster.render(&[VALUES, "--set=storage.extraArgs.cancel-restore=/var/lib/pintle/data-1"]).await;
+    cluster.start_ready(member).await;
+    assert_eq!(cluster.ctl(&["get", "key"]).await.assert_success(), "key\nlater\n");
 }

@@ -5,7 +5,7 @@
 //! the data directory later and add members.
 
 use crate::options::{ClientUrlTls, EmbeddedStorage};
-use crate::storage::{etcd_data_dir, history, metrics, start_node};
+use crate::storage::{etcd_data_dir, history, metrics, start_node, superseded};
 use pintle_command::clock;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::make_directory;
@@ -79,6 +79,7 @@ impl EmbeddedNode {
     ) -> Result<EmbeddedNode, Failure> {
         let tls = config.tls.as_ref().map(|files| tls(files, &config.directory)).transpose()?;
         etcd_data_dir::reject(&config.directory)?;
+        superseded::reject(&config.directory)?;
         let options = options(config);
         if !options.is_restarted {
             make_directory(&config.directory, DIRECTORY_HELP)?;

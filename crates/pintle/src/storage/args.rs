@@ -36,6 +36,12 @@ pub(crate) struct StorageArgs {
     /// Path to the data directory; created if missing
     #[arg(long, value_name = "DIR", default_value = "default.etcd")]
     pub(super) data_dir: PathBuf,
+    /// Data directories whose place the restored --data-dir has taken; they get a mark, and no member starts on them again
+    #[arg(long, value_name = "DIRS", value_delimiter = ',')]
+    pub(super) superseded_data_dirs: Vec<PathBuf>,
+    /// Start on --data-dir although this restored directory has superseded it; all writes since the restore are lost
+    #[arg(long, value_name = "DIR")]
+    pub(super) cancel_restore: Option<PathBuf>,
     /// List of URLs to listen on for client traffic
     #[arg(long, value_name = "URLS", value_delimiter = ',', default_value = "http://localhost:2379")]
     pub(super) listen_client_urls: Vec<String>,

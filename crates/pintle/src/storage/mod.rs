@@ -10,6 +10,7 @@ pub(crate) mod history;
 pub(crate) mod metrics;
 mod open_urls;
 mod profiles;
+pub(crate) mod superseded;
 mod threads;
 pub(crate) mod tls;
 mod tracing_args;
@@ -167,9 +168,18 @@ impl Member {
             }
         }
 
+        if let Some(restored) = &args.cancel_restore {
+            superseded::cancel_restore(&args.data_dir, restored)?;
+        }
+        superseded::reject(&args.data_dir)?;
+
         let Some(started) = start_node(&options, &peer_transport, stop).await else { return Ok(None) };
         let node = started.map_err(start_failure)?;
-        if let Err(refusal) = check_stored(args, &node, peer_urls, auth_refusal.as_deref()).await {
+        // The marks come after the directory has proved usable, and before any port lets a write in.
+        let checked = check_stored(args, &node, peer_urls, auth_refusal.as_deref()).await;
+        if let Err(refusal) =
+            checked.and_then(|()| superseded::mark(&args.superseded_data_dirs, &args.data_dir))
+        {
             node.stop().await;
             return Err(refusal);
         }

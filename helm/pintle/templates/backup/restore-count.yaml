@@ -2,7 +2,7 @@
 {{- $count := ((.Values.backup).restore).count | int }}
 {{- $installed := ((lookup "v1" "ConfigMap" .Release.Namespace $name).data).count | int }}
 {{- if lt $count $installed }}
-{{- fail (printf "backup.restore.count: set it to %d, or the members start with their data from before that restore; if you want that, first lower the count in the ConfigMap %s" $installed $name) }}
+{{- fail (printf "backup.restore.count: set it to %d, because the members refuse their data from before that restore; to cancel it, first lower the count in the ConfigMap %s (docs/install/helm.md#cancel-a-restore)" $installed $name) }}
 {{- end }}
 
 {{- $members := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pintle.storage.name" (list . "storage")) }}

@@ -119,6 +119,17 @@ leaves the old data in its directory. */}}
   (pick ((include "pintle.storage.values" . | fromYaml).extraArgs | default dict) "data-dir" "initial-cluster-token")) }}
 {{- end }}
 
+{{/* Data directories from before the last restore, separated by commas. A count may have been skipped, and a member ignores
+those that don't exist. Besides the first one, the list has at most 100. */}}
+{{- define "pintle.storage.superseded" -}}
+{{- $count := (((first .).Values.backup).restore).count | int }}
+{{- $hasOwnDirectory := hasKey ((include "pintle.storage.values" . | fromYaml).extraArgs | default dict) "data-dir" }}
+{{- if and $count (eq (last .) "storage") (not $hasOwnDirectory) }}
+{{- "/var/lib/pintle/data" }}
+{{- range untilStep (sub $count 100 | max 1 | int) $count 1 }},/var/lib/pintle/data-{{ . }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* Command of a Job that connects to members. Nobody waits for it, so a busy node should delay it rather than fail it. */}}
 {{- define "pintle.ctl.command" -}}
 [pintle, ctl, --dial-timeout=30s, --command-timeout=30s]

@@ -28,6 +28,9 @@
 {{- /* A Pod never starts without its claim, so an empty volume is really empty. */}}
 {{- $_ := set $flags "replace-lost-member" true }}
 {{- $flags = merge $flags (include "pintle.storage.identity" $cluster | fromYaml) }}
+{{- with include "pintle.storage.superseded" $cluster }}
+{{- $_ := set $flags "superseded-data-dirs" . }}
+{{- end }}
 {{- if $values.crlConfigMap }}
 {{- $_ := set $flags "client-crl-file" "/etc/pintle/crl/crl.pem" }}
 {{- $_ := set $flags "peer-crl-file" "/etc/pintle/crl/crl.pem" }}
