@@ -75,8 +75,10 @@ storage:
   # Image of the storage members, for upgrades of storage before the API servers. With one of these, image.digest is not used.
   imageTag: ""
   imageDigest: ""
-  # State of the cluster for members with an empty volume: new or existing. Default: new at the installation, existing at
-  # each upgrade. Set it to `existing` after the first installation if your tool renders the chart with `helm template`.
+  # Time until which members with empty volumes may found a new, empty cluster: 2026-12-28T03:00:00Z. Default: an hour after
+  # `helm install`, and never with Argo CD or `helm template` (docs/install/helm.md#consent-to-a-new-cluster).
+  newClusterUntil: ""
+  # existing: they never found one. new: they may for an hour after each upgrade, or always with `helm template`.
   initialClusterState: ""
   # How far back undo reaches, such as 24h; 0s deletes the history. Deleted Secrets stay on the volumes for that long.
   # Default: 24h at the installation and with `helm template`. An upgrade keeps what the release has.
@@ -114,7 +116,8 @@ storage:
 events:
   enabled: false
   replicas: 3
-  # Default: new when these members are added, existing afterwards. With `helm template`, set it as for `storage`.
+  # These two are never taken from `storage`. By default, the hour begins when Helm adds these members.
+  newClusterUntil: ""
   initialClusterState: ""
   volume:
     size: 10Gi

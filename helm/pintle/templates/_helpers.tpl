@@ -13,6 +13,11 @@ the values that the first version of the chart lacked: `(.Values.backup).enabled
 {{- end }}
 {{- end }}
 
+{{/* Not empty if Helm is connected to a cluster. Without that, as with Argo CD, every rendering looks like an installation. */}}
+{{- define "pintle.isConnected" -}}
+{{- if lookup "v1" "Service" .Release.Namespace "" }}true{{ end }}
+{{- end }}
+
 {{/* Prefix of all names: the release, without a "pintle" twice. */}}
 {{- define "pintle.fullname" -}}
 {{- if .Values.fullnameOverride }}

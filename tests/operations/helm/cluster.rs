@@ -129,3 +129,17 @@ async fn emptied_members_do_not_bootstrap_a_new_cluster() {
     assert!(cluster.passes(MEMBERS[2], "livenessProbe").await);
     assert!(!cluster.passes(MEMBERS[2], "readinessProbe").await);
 }
+
+/// Argo CD renders each sync as an installation.
+#[tokio::test]
+async fn empty_member_founds_no_cluster_without_consent() {
+    if !cli::is_installed().await {
+        return;
+    }
+
+    let mut cluster = Cluster::new().await;
+    for until in ["", "2001-01-01T00:00:00Z"] {
+        cluster.render(&[&format!("--set=storage.replicas=1,storage.newClusterUntil={until}")]).await;
+        cluster.run(MEMBERS[0]).await.assert_failure("the value newClusterUntil");
+    }
+}

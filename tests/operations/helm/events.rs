@@ -23,7 +23,8 @@ async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
     assert_eq!(cluster.send("POST", LEASES, r#"{"metadata": {"name": "moved"}}"#).await.status, 201);
 
     cluster.stop(&["apiserver"]).await;
-    cluster.render(&[ONE_MEMBER_EACH, "--is-upgrade", "--set=events.enabled=true"]).await;
+    let events = "--set=events.enabled=true,events.newClusterUntil=2999-01-01T00:00:00Z";
+    cluster.render(&[ONE_MEMBER_EACH, "--is-upgrade", events]).await;
     cluster.start_ready(&[EVENTS]).await;
 
     let to = "--to=https://pintle-events-0.pintle-events.default.svc.cluster.local:2379";

@@ -2,6 +2,7 @@
 //! the result of the hook's Job.
 
 use super::cli::{self, ALL_VALUES, chart};
+use pintle_meta::time::Time;
 use pintle_testkit::eventually;
 use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, Kubectl, Server, kubectl_here};
@@ -53,6 +54,10 @@ async fn chart_is_installed_and_upgraded() {
     let get = "get deployments,statefulsets,services,configmaps,pdb -l app.kubernetes.io/name=pintle -o name";
     kubectl.run(get).await.is(INSTALLED);
     assert_state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
+    let until = kubectl.run("get configmap pintle-storage -o jsonpath={.data.ETCD_NEW_CLUSTER_UNTIL}").await;
+    let created = kubectl.run("get configmap pintle-storage -o jsonpath={.metadata.creationTimestamp}").await;
+    let [until, created] = [until, created].map(|time| Time::parse(time.assert_success()).unwrap().unix());
+    assert!((1..=3600).contains(&(until - created)), "the consent to found a cluster must end");
 
     // A newer version of the chart. Most fields of a StatefulSet can't be changed.
     let directory = Directory::new();

@@ -20,6 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const CTL_TIMEOUTS: [&str; 2] = ["--dial-timeout=30s", "--command-timeout=30s"];
 /// The administrator's token, in a file of the chart's ConfigMap.
 const TOKENS: &str = "apiserver.configFiles.tokens\\.csv=a-token\\,admin\\,1\\,system:masters";
+/// Lets the members found their cluster.
+const CONSENT: &str = "--set=storage.newClusterUntil=2999-01-01T00:00:00Z";
 /// Pods of the storage.
 pub(crate) const MEMBERS: [&str; 3] = ["pintle-storage-0", "pintle-storage-1", "pintle-storage-2"];
 
@@ -44,7 +46,7 @@ impl Cluster {
         cluster
     }
 
-    /// Renders the chart again, with these flags besides the usual ones.
+    /// Renders the chart again, with these flags besides the usual ones. Only an installation may found a cluster.
     pub(crate) async fn render(&mut self, flags: &[&str]) {
         let port = format!("apiserver.port={}", self.port);
         let values = [
@@ -58,7 +60,8 @@ impl Cluster {
         ];
 
         let values = values.iter().flat_map(|value| ["--set", value]).collect::<Vec<_>>();
-        self.objects = template(&[&values, flags].concat()).await;
+        let consent = if flags.contains(&"--is-upgrade") { &[][..] } else { &[CONSENT] };
+        self.objects = template(&[&values, consent, flags].concat()).await;
     }
 
     /// Pod of a StatefulSet by its name, or of another workload by the end of that one's name.

@@ -11,6 +11,7 @@ use pintle_command::clock;
 use pintle_command::failure::Failure;
 use pintle_command::go_syntax::{self, duration};
 use pintle_command::initial_cluster::{initial_members, listed_members};
+use pintle_meta::time::Time;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::log;
 use pintle_raftstore::node::MEMBER_FILE;
@@ -67,6 +68,10 @@ pub(crate) struct StorageArgs {
     /// Initial cluster state: `new`, or `existing` for a member that was added with `member add`
     #[arg(long, value_name = "STATE", default_value = "new", value_parser = ["new", "existing"])]
     pub(super) initial_cluster_state: String,
+    /// Time from which --initial-cluster-state counts as `existing`, so that members that lose their data later found no empty
+    /// cluster: 2026-12-28T03:00:00Z
+    #[arg(long, value_name = "TIME", value_parser = Time::parse)]
+    new_cluster_until: Option<Time>,
     /// Initial cluster token, part of the cluster and member IDs; prevents interaction between clusters
     #[arg(long, value_name = "TOKEN", default_value = "etcd-cluster")]
     pub(super) initial_cluster_token: String,
@@ -281,7 +286,7 @@ impl StorageArgs {
             directory: self.data_dir.clone(),
             name: self.name.clone(),
             members: self.members()?,
-            existing: self.initial_cluster_state == "existing",
+            existing: self.initial_cluster_state == "existing" || self.is_too_late_to_found(),
             token: self.initial_cluster_token.clone(),
             is_disposable: self.unsafe_no_fsync,
             replaces_lost_member: self.replace_lost_member,
@@ -303,6 +308,11 @@ impl StorageArgs {
             },
             since_epoch: clock::since_epoch,
         })
+    }
+
+    /// Whether `--new-cluster-until` has passed.
+    pub(super) fn is_too_late_to_found(&self) -> bool {
+        self.new_cluster_until.is_some_and(|until| until.unix() <= clock::now().unix_timestamp())
     }
 
     /// Initial members. As in etcd, an outdated `--initial-cluster` does not stop a member that has run before: the
@@ -393,4 +403,20 @@ fn max_cluster_version(text: &str) -> Result<u32, Box<dyn std::error::Error + Se
     let limit = text.parse()?;
     cluster_version_limit(limit)?;
     Ok(limit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn consent_to_found_a_cluster_ends() {
+        for (line, is_existing) in [
+            ("--new-cluster-until=2999-01-01T00:00:00Z", false),
+            ("--new-cluster-until=2001-01-01T00:00:00+01:00", true),
+            ("--new-cluster-until=2999-01-01T00:00:00Z --initial-cluster-state=existing", true),
+        ] {
+            assert_eq!(StorageArgs::of_line(line).options().unwrap().existing, is_existing, "{line}");
+        }
+    }
 }

@@ -174,7 +174,7 @@ impl Member {
         superseded::reject(&args.data_dir)?;
 
         let Some(started) = start_node(&options, &peer_transport, stop).await else { return Ok(None) };
-        let node = started.map_err(start_failure)?;
+        let node = started.map_err(|error| start_failure(args, error))?;
         // The marks come after the directory has proved usable, and before any port lets a write in.
         let checked = check_stored(args, &node, peer_urls, auth_refusal.as_deref()).await;
         if let Err(refusal) =
@@ -440,8 +440,16 @@ fn failure(reason: &FatalError) -> Failure {
     if reason.is_permanent() { permanent(reason) } else { failed(reason) }
 }
 
-fn start_failure(error: StartError) -> Failure {
-    if error.is_permanent() { permanent(error) } else { failed(error) }
+fn start_failure(args: &StorageArgs, error: StartError) -> Failure {
+    match error {
+        StartError::NoResponse(_) if args.is_too_late_to_found() => Failure::with_help(
+            format!("the data directory is empty, and {error}"),
+            "if the cluster has had data, mount its volumes or restore a backup. To found a new, empty cluster, set \
+             --new-cluster-until to a time in the near future; the Helm chart has the value newClusterUntil for that",
+        ),
+        error if error.is_permanent() => permanent(error),
+        error => failed(error),
+    }
 }
 
 fn permanent(error: impl std::fmt::Display) -> Failure {

@@ -76,15 +76,28 @@ values, of a component, and of a Secret. Unless a comment names other arguments,
 {{- if lookup "apps/v1" "StatefulSet" (first .).Release.Namespace (include "pintle.storage.name" .) }}true{{ end }}
 {{- end }}
 
-{{/* State of the cluster for members with an empty volume: new or existing. An upgrade can add the second cluster. */}}
-{{- define "pintle.storage.state" -}}
+{{/* Whether members with an empty volume may found a cluster, as a map: `state` is new or existing, and `until` ends the consent.
+Only Helm's own creation of the members implies it, for an hour. An upgrade can add the second cluster. */}}
+{{- define "pintle.storage.founding" -}}
 {{- $root := first . }}
-{{- if eq (last .) "events" }}
-{{- $root.Values.events.initialClusterState | default (include "pintle.storage.isInstalled" . | empty | ternary "new" "existing") }}
-{{- else if (($root.Values.backup).restore).count }}
-{{- "existing" }}
+{{- $own := get $root.Values (last .) }}
+{{- $isMain := eq (last .) "storage" }}
+{{- $isCreated := ternary $root.Release.IsInstall (include "pintle.storage.isInstalled" . | empty) $isMain }}
+{{- $isAsked := eq ($own.initialClusterState | default "") "new" }}
+{{- if or (eq ($own.initialClusterState | default "") "existing") (and $isMain (($root.Values.backup).restore).count) }}
+state: existing
+{{- else if $own.newClusterUntil }}
+state: new
+until: {{ quote $own.newClusterUntil }}
+{{- else if and (or $isCreated $isAsked) (include "pintle.isConnected" $root) }}
+state: new
+until: {{ dateInZone "2006-01-02T15:04:05Z" (now | dateModify "1h") "UTC" | quote }}
+{{- else if $isAsked }}
+state: new
 {{- else }}
-{{- $root.Values.storage.initialClusterState | default (ternary "existing" "new" $root.Release.IsUpgrade) }}
+state: existing
+{{- /* With a time that has passed, the error of an empty member names the value. */}}
+until: "1970-01-01T00:00:00Z"
 {{- end }}
 {{- end }}
 

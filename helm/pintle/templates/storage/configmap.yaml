@@ -1,5 +1,6 @@
 {{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
 {{- $cluster := list $ $component }}
+{{- $founding := include "pintle.storage.founding" $cluster | fromYaml }}
 ---
 # Members with an empty volume read this. All others know the cluster from their volume, and ignore it.
 apiVersion: v1
@@ -11,5 +12,8 @@ metadata:
 data:
   ETCD_INITIAL_CLUSTER: {{ include "pintle.storage.members" $cluster | quote }}
   # After the installation, an emptied member must join the others, and never begin a new cluster.
-  ETCD_INITIAL_CLUSTER_STATE: {{ include "pintle.storage.state" $cluster }}
+  ETCD_INITIAL_CLUSTER_STATE: {{ $founding.state }}
+  {{- with $founding.until }}
+  ETCD_NEW_CLUSTER_UNTIL: {{ quote . }}
+  {{- end }}
 {{- end }}

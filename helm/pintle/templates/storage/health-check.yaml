@@ -14,7 +14,7 @@ metadata:
   labels:
     {{- include "pintle.labels" (list $ "health-check") | nindent 4 }}
   annotations:
-    {{- if and (eq $component "events") (eq (include "pintle.storage.state" $cluster) "new") }}
+    {{- if and (eq $component "events") (not (include "pintle.storage.isInstalled" $cluster)) }}
     # This upgrade creates the members.
     helm.sh/hook: test
     {{- else }}
