@@ -176,6 +176,8 @@ apiserver:
     secretName: ""
     # Key of the configuration in the Secret. Default: encryption.yaml.
     key: ""
+    # A new release needs secretName, or true here: volumes, history and backups then keep Secrets in plain text.
+    allowPlainSecrets: false
   # Files for flags, by name. They are mounted at /etc/pintle/config. Example for an audit log:
   #   configFiles:
   #     audit.yaml: |

@@ -80,7 +80,7 @@ impl<'a> Release<'a> {
         step("Installing the chart");
         create_volumes(cluster).await;
 
-        let [install, functions] = manual::code_blocks(PAGE, "Install");
+        let [install, encryption, functions] = manual::code_blocks(PAGE, "Install");
         let [certificates] = manual::code_blocks(PAGE, "Your own certificates");
         let release = Release { gateway: &cluster.gateway, functions };
 
@@ -88,6 +88,7 @@ impl<'a> Release<'a> {
         let install = manual::replace(&install, "registry.example.com/pintle", "pintle");
         let install = manual::replace(&install, CHART, chart);
         release.run(&format!("{install} {VALUES}")).await;
+        release.run(&encryption).await;
 
         release.wait_until_ready().await;
         release

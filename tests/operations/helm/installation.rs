@@ -15,6 +15,8 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// Saves the download of the OpenAPI documents, where another command has validated the objects.
 const NO_OPENAPI: &str = "--disable-openapi-validation";
 
+const PLAIN: &str = "--set=apiserver.encryption.allowPlainSecrets=true";
+
 /// Time limit of the commands.
 const NOTES_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -43,6 +45,7 @@ async fn chart_is_installed_and_upgraded() {
     kubectl_here!(kubectl, server);
 
     let values = [
+        PLAIN,
         "--set=certificates.source=secrets",
         "--set=monitoring.dashboard.enabled=true",
         "--set=apiserver.configFiles.audit\\.yaml=rules",
@@ -89,7 +92,7 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
 
     let chart = chart();
     let chart = chart.to_str().unwrap();
-    let install = ["install", "pintle", chart, ALL_VALUES, "--set=certificates.source=secrets"];
+    let install = ["install", "pintle", chart, ALL_VALUES, PLAIN, "--set=certificates.source=secrets"];
     let restore = ["--set=backup.restore.file=a.db,backup.restore.count=2"];
     run(&server, &[&install[..], &restore].concat()).await.assert_success();
 
@@ -120,11 +123,12 @@ async fn second_storage_cluster_is_not_added_in_a_rolling_update() {
 
     let chart = chart();
     let chart = chart.to_str().unwrap();
-    run(&server, &["install", "pintle", chart, NO_OPENAPI, "--set=certificates.source=secrets"])
-        .await
-        .assert_success();
+    let install = ["install", "pintle", chart, NO_OPENAPI, "--set=certificates.source=secrets"];
+    run(&server, &install).await.assert_failure("would keep Secrets in plain text");
+    run(&server, &[&install[..], &[PLAIN]].concat()).await.assert_success();
 
-    let enable = "--set=events.enabled=true";
+    // The upgrades are those of a release that has never decided about encryption.
+    let enable = "--set=events.enabled=true,apiserver.encryption.allowPlainSecrets=false";
     upgrade(&server, &[enable]).await.assert_failure("stop the API servers with apiserver.replicas=0");
 
     let state = "get configmap pintle-events -o jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}";

@@ -52,6 +52,7 @@ impl Cluster {
         let values = [
             "certificates.source=secrets",
             "certificates.secrets.frontProxyClient=pintle-front-proxy-client",
+            "apiserver.encryption.allowPlainSecrets=true",
             "storage.extraArgs.disk-reserve-bytes=0",
             "apiserver.extraArgs.bind-address=127.0.0.1",
             "apiserver.extraArgs.token-auth-file=/etc/pintle/config/tokens.csv",

@@ -3,7 +3,7 @@
 use super::cli::{self, chart};
 
 /// Flags of Helm, and parts of the error.
-const INVALID: [(&str, &[&str]); 28] = [
+const INVALID: [(&str, &[&str]); 30] = [
     ("--set=storage.replica=3", &["/storage", "additional properties 'replica' not allowed"]),
     ("--set=storage.replicas=0", &["/storage/replicas", "minimum: got 0, want 1"]),
     ("--set-string=storage.replicas=3", &["/storage/replicas", "got string, want integer"]),
@@ -75,6 +75,8 @@ const INVALID: [(&str, &[&str]); 28] = [
     ),
     ("--set=ipFamilies={IPv4,IPv6}", &["ipFamilies: two families need ipFamilyPolicy"]),
     ("--set=apiserver.service.nodePort=30443", &["apiserver.service.nodePort: set apiserver.service.type"]),
+    ("--set=storage.newClusterUntil=tomorrow", &["/storage/newClusterUntil", "does not match pattern"]),
+    ("--set=storage.newClusterUntil=2999-01-01T00:00:00Z", &["apiserver.encryption.allowPlainSecrets=true"]),
     ("--set=backup.enabled=true", &["backup.claimName: create a PersistentVolumeClaim"]),
     ("--set=backup.claimName=backups,backup.restore.file=a.db", &["backup.restore.count: set it to 1"]),
     ("--kube-version=1.26.0", &["chart requires kubeVersion: >=1.27.0-0"]),

@@ -46,6 +46,17 @@ different Leases, so each controller could have two leaders. */}}
 {{- end }}
 {{- end }}
 
+{{/* Fails if a new release would store Secrets in plain text unasked. Without a connection to a cluster, a release counts as new if
+its values let the members found a cluster. */}}
+{{- define "pintle.apiserver.checkEncryption" -}}
+{{- $encryption := .Values.apiserver.encryption | default dict }}
+{{- $isDecided := or $encryption.secretName $encryption.allowPlainSecrets (get (.Values.apiserver.extraArgs | default dict) "encryption-provider-config") }}
+{{- $mayFound := eq (include "pintle.storage.founding" (list . "storage") | fromYaml).state "new" }}
+{{- if and .Release.IsInstall (not $isDecided) (or $mayFound (include "pintle.isConnected" .)) }}
+{{- fail "apiserver.encryption.secretName: name a Secret with an EncryptionConfiguration, because volumes, history and backups would keep Secrets in plain text (docs/install/helm.md#install); to accept that, set apiserver.encryption.allowPlainSecrets=true" }}
+{{- end }}
+{{- end }}
+
 {{/* Not empty if an autoscaler sets the number of servers. It must not start servers that have to be stopped. */}}
 {{- define "pintle.apiserver.isAutoscaled" -}}
 {{- if and (.Values.apiserver.autoscaling).enabled .Values.apiserver.replicas (not (include "pintle.isRestoring" .)) }}true{{ end }}

@@ -55,6 +55,7 @@
 {{- /* All servers would be unready at once, although they can serve all other resources. A missing encryption key still fails it. */}}
 {{- $readyz = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0" }}
 {{- end }}
+{{- include "pintle.apiserver.checkEncryption" . }}
 {{- $encryption := $apiserver.encryption | default dict }}
 {{- if $encryption.secretName }}
 {{- $_ := set $flags "encryption-provider-config" "/etc/pintle/encryption/config" }}
