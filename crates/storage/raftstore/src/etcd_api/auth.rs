@@ -188,7 +188,6 @@ impl Tenants for Service {
             usage,
             open_peer_urls,
             has_certificate_users: Some(self.options.has_certificate_users),
-            guards_tenants: true,
         });
         response.metadata_mut().insert(CHECKS_IDS, MetadataValue::from_static("true"));
         Ok(response)

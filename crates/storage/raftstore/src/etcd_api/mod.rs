@@ -34,6 +34,7 @@ use pintle_wire::pintle::batch::batch_server::BatchServer;
 use pintle_wire::pintle::history::history_server::HistoryServer;
 use pintle_wire::pintle::scan::scan_server::ScanServer;
 use pintle_wire::pintle::tenants::tenants_server::TenantsServer;
+use status::failover::WithFailover;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::service::Routes;
@@ -101,19 +102,20 @@ pub fn routes(node: Node, options: Options) -> Routes {
     let message_max = node.limits().request_bytes + OVERHEAD;
     let service = Arc::new(Service { node: node.without_rights(), options });
 
-    Routes::new(WithEtcdStatus(
+    Routes::new(WithEtcdStatus(WithFailover::new(
         KvServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(message_max)
             .max_encoding_message_size(RESPONSE_MAX),
-    ))
+        &service,
+    )))
     .add_service(
         WatchServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(message_max)
             .max_encoding_message_size(RESPONSE_MAX),
     )
     .add_service(WithEtcdStatus(LeaseServer::from_arc(Arc::clone(&service))))
-    .add_service(WithEtcdStatus(ClusterServer::from_arc(Arc::clone(&service))))
-    .add_service(WithEtcdStatus(AuthServer::from_arc(Arc::clone(&service))))
+    .add_service(WithEtcdStatus(WithFailover::new(ClusterServer::from_arc(Arc::clone(&service)), &service)))
+    .add_service(WithEtcdStatus(WithFailover::new(AuthServer::from_arc(Arc::clone(&service)), &service)))
     .add_service(TenantsServer::from_arc(Arc::clone(&service)))
     .add_service(HistoryServer::from_arc(Arc::clone(&service)))
     .add_service(HealthServer::from_arc(Arc::clone(&service)))

@@ -35,8 +35,6 @@ pub struct GetResponse {
     pub open_peer_urls: ::prost::alloc::string::String,
     #[prost(bool, optional, tag = "4")]
     pub has_certificate_users: ::core::option::Option<bool>,
-    #[prost(bool, tag = "5")]
-    pub guards_tenants: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Usage {
