@@ -130,10 +130,10 @@ async fn nothing_is_written_or_sent(installation: &Installation) {
 }
 
 async fn warnings_must_be_allowed(installation: &Installation) {
-    installation.files.write("tokens.csv", &format!("{SECRET},first,1\n{SECRET},second,2\n"));
+    installation.files.write("webhook.conf", "clusters: [{cluster: {server: 'http://127.0.0.1:1/?a=b'}}]");
     let flags = [
         "--kubelet-read-only-port=1",
-        "--token-auth-file=tokens.csv",
+        "--authentication-token-webhook-config-file=webhook.conf",
         // These are the defaults.
         "--watch-cache",
         "--contention-profiling=false",
@@ -142,7 +142,7 @@ async fn warnings_must_be_allowed(installation: &Installation) {
 
     let ended = installation.preflight(&["--output=json"], &flags).await;
     ended.assert_failure("--allow-warnings");
-    let warnings = ["--kubelet-read-only-port has no effect", "duplicate token"];
+    let warnings = ["--kubelet-read-only-port has no effect", "ignoring the query"];
     assert_messages(&report(&ended), "warning", &warnings);
 
     installation.preflight(&["--allow-warnings"], &flags).await.assert_success();
