@@ -3,12 +3,14 @@
 use crate::child;
 use crate::faults;
 use crate::flags::FlagValues;
+use crate::flags::variables::{Environment, Server};
 use crate::log_streams;
 use crate::logging;
 use crate::options::{self, Options};
 use crate::server;
 use crate::shutdown::ShutdownListener;
 use crate::span_export::SpanExport;
+use crate::storage::config::LogLine;
 use crate::telemetry;
 use crate::umask;
 use pintle_command::failure::Failure;
@@ -39,7 +41,7 @@ pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
     })
 }
 
-/// Sets up the log, metrics and spans of the process, logs `warnings`, and flushes all after `serve`.
+/// Sets up the log, metrics and spans of the process, logs `warnings` and the ignored variables, and flushes all after `serve`.
 ///
 /// # Errors
 /// If spans can't be exported, or `serve` fails.
@@ -54,6 +56,7 @@ pub(crate) fn with_telemetry(
     for warning in warnings {
         tracing::warn!("{warning}");
     }
+    Environment::of_process().log_lines(Server::Apiserver).iter().for_each(LogLine::log);
 
     let served = serve(options);
 

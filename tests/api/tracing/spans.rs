@@ -18,6 +18,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinSet;
+use tonic::metadata::MetadataMap;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, async_trait};
@@ -101,6 +102,33 @@ async fn one_trace_joins_the_client_the_api_server_and_storage() {
 }
 
 #[tokio::test]
+async fn variables_name_the_collector_and_the_attributes_and_the_others_are_logged() {
+    let directory = Directory::new();
+    let collector = Collector::start().await;
+    let file = "apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\n";
+    let tracing = directory.write_flag("--tracing-config-file", "tracing.yaml", file);
+    let endpoint = format!("http://{}", collector.address);
+    let variables = [
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str()),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "x-team=platform"),
+        ("OTEL_RESOURCE_ATTRIBUTES", "k8s.cluster.name=prod-7,service.name=other"),
+        ("OTEL_SERVICE_NAME", "other"),
+        ("GODEBUG", SECRET),
+    ];
+    let server = Apiserver::ready_with_env(&["--embedded-storage=memory", &tracing], &variables).await;
+
+    let log = server.log();
+    let counts = variables.map(|(name, _)| log.matches(name).count());
+    assert!(counts == [0, 0, 0, 1, 1] && !log.contains(SECRET), "{log}");
+    assert_eq!(send(&server, TOKEN, "GET", "/apis", "").await, 200);
+    server.stop().await;
+
+    let (headers, resource) = collector.spans.last_sender.lock().clone().unwrap();
+    assert_eq!(headers.get("x-team").unwrap(), "platform");
+    assert_eq!(["k8s.cluster.name", "service.name"].map(|key| text(&resource, key)), ["prod-7", "apiserver"]);
+}
+
+#[tokio::test]
 async fn only_administrators_and_monitoring_decide_about_sampling() {
     for (rate, token, is_sampled, is_same_trace) in [
         (0, TOKEN, true, true),
@@ -138,9 +166,15 @@ pub(crate) struct Collector {
     _serving: JoinSet<()>,
 }
 
-/// Received spans, each with the name of its service.
+/// The headers of an export, and the attributes of its resource.
+type Sender = (MetadataMap, Vec<KeyValue>);
+
 #[derive(Clone, Default)]
-struct Spans(Arc<Mutex<Vec<(String, Span)>>>);
+struct Spans {
+    /// Each with the name of its service.
+    received: Arc<Mutex<Vec<(String, Span)>>>,
+    last_sender: Arc<Mutex<Option<Sender>>>,
+}
 
 impl Collector {
     /// Starts on a free loopback port.
@@ -157,7 +191,7 @@ impl Collector {
 
     /// All spans so far, each with the name of its service.
     pub(crate) fn spans(&self) -> Vec<(String, Span)> {
-        self.spans.0.lock().clone()
+        self.spans.received.lock().clone()
     }
 }
 
@@ -167,10 +201,13 @@ impl TraceService for Spans {
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
+        let headers = request.metadata().clone();
         for resource in request.into_inner().resource_spans {
-            let service = text(&resource.resource.unwrap().attributes, "service.name");
+            let attributes = resource.resource.unwrap().attributes;
+            let service = text(&attributes, "service.name");
+            *self.last_sender.lock() = Some((headers.clone(), attributes));
             let spans = resource.scope_spans.into_iter().flat_map(|scope| scope.spans);
-            self.0.lock().extend(spans.map(|span| (service.clone(), span)));
+            self.received.lock().extend(spans.map(|span| (service.clone(), span)));
         }
         Ok(Response::new(ExportTraceServiceResponse::default()))
     }

@@ -13,6 +13,7 @@ mod short_help;
 use crate::child;
 use crate::dev::{DevArgs, without_start_flags};
 use crate::envtest::EnvtestArgs;
+use crate::flags::variables::{Environment, Server};
 use crate::flags::{self, FlagTable, FlagValues};
 use crate::options::{OptionErrors, kubernetes_version};
 use crate::preflight::PreflightArgs;
@@ -169,6 +170,7 @@ fn of_matches(
         Some(("storage", matches)) => {
             let mut args: StorageArgs = args(matches)?;
             args.log_lines = configuration.log_lines;
+            args.log_lines.extend(Environment::of_process().log_lines(Server::Member));
             CliCommand::Storage(Box::new(args))
         }
         Some(("ctl", matches)) => CliCommand::Ctl(Box::new(args(matches)?)),

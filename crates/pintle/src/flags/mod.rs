@@ -4,7 +4,7 @@
 //! data/flags.facts --> FlagTable --normalize--> arguments --command--> clap --> FlagValues
 //! ```
 //! `support` says what each flag does. This module knows the syntax of pflag and Go; `options/` knows what the values
-//! mean.
+//! mean. `variables` says what both servers do with the environment variables of upstream's libraries.
 mod command;
 mod error;
 pub(crate) mod flag_type;
@@ -15,6 +15,7 @@ mod normalize;
 pub(crate) mod support;
 mod table;
 pub(crate) mod value;
+pub(crate) mod variables;
 
 pub(crate) use command::command;
 pub(crate) use error::FlagError;

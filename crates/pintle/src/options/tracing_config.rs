@@ -2,7 +2,8 @@
 
 use super::OptionErrors;
 use crate::flags::FlagValues;
-use crate::span_export::{CollectorAddress, SpanExportOptions};
+use crate::flags::variables::Environment;
+use crate::span_export::{CollectorAddress, SpanExportOptions, choose_collector, resource_attributes};
 use pintle_config::ConfigurationKind;
 use pintle_meta::Value;
 use pintle_meta::field::{FieldError, aggregate};
@@ -18,7 +19,7 @@ const CONFIGURATION: ConfigurationKind = ConfigurationKind {
     kind: "TracingConfiguration",
 };
 
-/// Reads the file; `None` if there is none.
+/// Reads the file; `None` if there is none, or the environment rules the export out.
 pub(super) fn read(
     flags: &FlagValues,
     errors: &mut OptionErrors,
@@ -32,8 +33,8 @@ pub(super) fn read(
         warnings.push(format!("--{FLAG}: {}: {warning}", path.display()));
     }
 
-    match text.and_then(|text| parse(&text)) {
-        Ok(options) => Some(options),
+    match text.and_then(|text| parse(&text, &Environment::of_process())) {
+        Ok(options) => options,
         Err(error) => {
             errors.add(format!("--{FLAG}: {}: {error}", path.display()));
             None
@@ -42,7 +43,7 @@ pub(super) fn read(
 }
 
 /// Upstream: v1.ValidateTracingConfiguration
-fn parse(text: &[u8]) -> Result<SpanExportOptions, String> {
+fn parse(text: &[u8], environment: &Environment) -> Result<Option<SpanExportOptions>, String> {
     let configuration = CONFIGURATION.decode(text)?;
     let mut errors = Vec::new();
 
@@ -59,14 +60,18 @@ fn parse(text: &[u8]) -> Result<SpanExportOptions, String> {
     }
 
     let endpoint = configuration.get("endpoint").unwrap_or(&Value::Null);
-    let collector = CollectorAddress::parse(endpoint.as_str().unwrap_or_default());
+    let collector =
+        endpoint.as_str().filter(|text| !text.is_empty()).map(CollectorAddress::parse).transpose();
     match (collector, u32::try_from(per_million)) {
-        (Ok(collector), Ok(sampling_rate)) if errors.is_empty() => Ok(SpanExportOptions {
-            collector,
-            service_name: SERVICE.to_owned(),
-            instance_id: String::new(),
-            sampling_rate,
-        }),
+        (Ok(configured), Ok(sampling_rate)) if errors.is_empty() => {
+            Ok(choose_collector(configured, environment).map(|collector| SpanExportOptions {
+                collector,
+                service_name: SERVICE.to_owned(),
+                instance_id: String::new(),
+                attributes: resource_attributes(environment),
+                sampling_rate,
+            }))
+        }
         (collector, _) => {
             errors.extend(collector.err().map(|detail| FieldError::invalid("endpoint", endpoint, detail)));
             Err(aggregate(errors))
@@ -80,7 +85,7 @@ mod tests {
 
     fn parsed(version: &str, fields: &str) -> Result<SpanExportOptions, String> {
         let head = format!("apiVersion: apiserver.config.k8s.io/{version}\nkind: TracingConfiguration\n");
-        parse(format!("{head}{fields}").as_bytes())
+        parse(format!("{head}{fields}").as_bytes(), &Environment::default()).map(Option::unwrap)
     }
 
     #[test]

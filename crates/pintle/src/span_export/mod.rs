@@ -13,8 +13,10 @@ mod collector;
 mod outage_log;
 #[cfg(test)]
 mod tests;
+mod variables;
 
 pub(crate) use collector::CollectorAddress;
+pub(crate) use variables::{TLS_VARIABLES, choose_collector, problem_of, resource_attributes};
 
 use opentelemetry::trace::TracerProvider;
 use opentelemetry::{KeyValue, global};
@@ -48,6 +50,8 @@ pub(crate) struct SpanExportOptions {
     pub(crate) service_name: String,
     /// Attribute `service.instance.id`; "" for none.
     pub(crate) instance_id: String,
+    /// Further attributes of the resource. The two above replace those with their keys.
+    pub(crate) attributes: Vec<(String, String)>,
     /// Sampled requests per million, of those whose client does not decide.
     pub(crate) sampling_rate: u32,
 }
@@ -80,6 +84,7 @@ impl SpanExport {
 
         let instance = Some(options.instance_id.clone()).filter(|id| !id.is_empty());
         let resource = Resource::builder_empty()
+            .with_attributes(options.attributes.iter().cloned().map(|(key, value)| KeyValue::new(key, value)))
             .with_service_name(options.service_name.clone())
             .with_attributes(instance.map(|id| KeyValue::new("service.instance.id", id)))
             .build();

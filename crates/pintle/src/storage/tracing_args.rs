@@ -2,7 +2,8 @@
 
 use super::args::switch;
 use super::permanent;
-use crate::span_export::{CollectorAddress, SpanExportOptions};
+use crate::flags::variables::Environment;
+use crate::span_export::{CollectorAddress, SpanExportOptions, choose_collector, resource_attributes};
 use clap::ArgAction;
 use pintle_command::failure::Failure;
 
@@ -28,7 +29,7 @@ pub(crate) struct TracingArgs {
 }
 
 impl TracingArgs {
-    /// Options of the exporter; `None` if tracing is off.
+    /// Options of the exporter; `None` if tracing is off, or the environment rules it out.
     ///
     /// # Errors
     /// If the address is invalid.
@@ -40,10 +41,12 @@ impl TracingArgs {
         let collector = CollectorAddress::parse(&self.distributed_tracing_address).map_err(|error| {
             permanent(format!("--distributed-tracing-address={}: {error}", self.distributed_tracing_address))
         })?;
-        Ok(Some(SpanExportOptions {
+        let environment = Environment::of_process();
+        Ok(choose_collector(Some(collector), &environment).map(|collector| SpanExportOptions {
             collector,
             service_name: self.distributed_tracing_service_name.clone(),
             instance_id: self.distributed_tracing_instance_id.clone(),
+            attributes: resource_attributes(&environment),
             sampling_rate: self.distributed_tracing_sampling_rate,
         }))
     }

@@ -1,5 +1,6 @@
 //! What the kubelet and the container runtime add to a command: variables, and files of the node.
 
+use crate::flags::variables::Environment;
 use pintle_meta::Value;
 use std::collections::BTreeMap;
 
@@ -24,6 +25,10 @@ impl Variables {
     /// Names and values of the variables whose values are known.
     pub(super) fn known(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().filter_map(|(name, value)| Some((name.as_str(), value.as_deref()?)))
+    }
+
+    pub(super) fn environment(&self) -> Environment {
+        Environment::new(self.0.iter().map(|(name, value)| (name.as_str(), value.as_deref())))
     }
 
     /// Names of the variables whose values only the kubelet knows.

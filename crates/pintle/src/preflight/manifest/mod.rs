@@ -7,6 +7,8 @@ mod tests;
 
 use super::report::{Area, Finding, Report, Severity};
 use super::skew;
+use crate::flags::variables::Server;
+use crate::storage::config::LogLine;
 use expand::{Mounts, Variables};
 use pintle_command::failure::Failure;
 use pintle_meta::{KubernetesVersion, Object, Value};
@@ -146,6 +148,7 @@ impl ContainerCommand {
 
         let mut findings = image::check(pod, container, component, words[0]);
         findings.extend(unknown_environment(container, component, &variables, &arguments));
+        findings.extend(ignored_variables(component, &variables));
 
         Ok(Some(ContainerCommand {
             component,
@@ -170,6 +173,23 @@ impl ContainerCommand {
             report.add(finding.clone());
         }
     }
+}
+
+/// What the server would log about the variables of upstream's libraries.
+fn ignored_variables(component: Component, variables: &Variables) -> Vec<Finding> {
+    let server = match component {
+        Component::Apiserver => Server::Apiserver,
+        Component::Etcd => Server::Member,
+    };
+    let finding = |line: LogLine| {
+        let (severity, text) = match line {
+            LogLine::Info(text) => (Severity::Note, text),
+            LogLine::Warning(text) => (Severity::Warning, text),
+        };
+        let help = "make sure that the cluster does not depend on it";
+        Finding::new(severity, Area::Manifest, &format!("{}: {text}", component.name()), help)
+    };
+    variables.environment().log_lines(server).into_iter().map(finding).collect()
 }
 
 /// Error if settings may come from variables that only the kubelet knows. etcd reads each flag from one, too.

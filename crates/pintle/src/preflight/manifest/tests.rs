@@ -83,6 +83,27 @@ fn program_must_be_in_the_image() {
 }
 
 #[test]
+fn ignored_variables_are_reported_also_if_only_the_kubelet_knows_their_values() {
+    for program in ["kube-apiserver", "etcd"] {
+        let variables = "[{name: GODEBUG, value: secret}, {name: OTEL_RESOURCE_ATTRIBUTES, value: a=b}, \
+                         {name: GOMEMLIMIT, valueFrom: {resourceFieldRef: {resource: limits.memory}}}]";
+        let pod = POD.split("  - name: sidecar").next().unwrap();
+        let pod = format!("{pod}  - {{command: [{program}], env: {variables}}}");
+        let findings = parse(pod.as_bytes(), &|_| None).unwrap().remove(0).findings;
+
+        assert_eq!(findings.len(), 2, "{findings:?}");
+        for (finding, name) in findings.iter().zip(["GODEBUG", "GOMEMLIMIT"]) {
+            let start = format!("{program}: environment variable {name} has no effect");
+            assert!(
+                finding.message.starts_with(&start) && !finding.message.contains("secret"),
+                "{finding:?}"
+            );
+            assert_eq!(finding.severity, Severity::Warning);
+        }
+    }
+}
+
+#[test]
 fn json_may_have_escapes_that_yaml_lacks() {
     let pod = br#"{"kind": "Pod", "spec": {"containers": [{"command": ["etcd", "--name=\ud83d\ude00"]}]}}"#;
     assert_eq!(parse(pod, &with_address).unwrap()[0].arguments, ["--name=\u{1f600}"]);
