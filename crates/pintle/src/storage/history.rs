@@ -1,17 +1,22 @@
 //! The history that a member keeps for undo, in `pintle storage` and in embedded storage.
 
-use pintle_archive::{HistoryDirectory, HistoryLimits, delete_history, expire_history, keep_history};
+use pintle_archive::{HistoryLimits, MemberHistory, delete_history, expire_history, keep_history};
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::{HistoryFiles, Node};
+use pintle_retry::Outage;
 use pintle_wire::pintle::history::read_response::Outcome;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+
+/// Pause between the attempts to open the data directory.
+const OPEN_PAUSE: Duration = Duration::from_secs(2);
 
 /// Joins the crates `archive` and `raftstore`, which don't know each other.
 #[derive(Debug)]
-struct Served(Arc<HistoryDirectory>);
+struct Served(Arc<MemberHistory>);
 
 impl HistoryFiles for Served {
     fn read(&self, path: &str, offset: u64, limit: u64) -> io::Result<Option<Outcome>> {
@@ -41,17 +46,17 @@ impl HistorySetting {
 
 /// Keeps the history until `stop`, or deletes it. The member must run until this returns.
 pub(crate) async fn run(node: Node, setting: HistorySetting, stop: CancellationToken) {
-    let directory = node.history_directory();
     let following_setting = async {
+        let Some(history) = stop.run_until_cancelled(open(&node)).await else { return };
         match setting {
-            HistorySetting::On(limits) => keep(&node, limits, stop).await,
-            HistorySetting::Off | HistorySetting::Unset if !directory.exists() => {}
-            HistorySetting::Off => _ = stop.run_until_cancelled(delete_history(&directory)).await,
+            HistorySetting::On(limits) => keep(&node, history, limits, stop.clone()).await,
+            HistorySetting::Off | HistorySetting::Unset if history.is_absent() => {}
+            HistorySetting::Off => _ = stop.run_until_cancelled(delete_history(&history)).await,
             HistorySetting::Unset => {
                 // Without a quorum, the operator may need these files for a restore.
                 let expiring = async {
                     super::wait_for_quorum(&node).await;
-                    expire_history(&directory).await;
+                    expire_history(&history).await;
                 };
                 stop.run_until_cancelled(expiring).await;
             }
@@ -65,9 +70,23 @@ pub(crate) async fn run(node: Node, setting: HistorySetting, stop: CancellationT
     }
 }
 
-async fn keep(node: &Node, limits: HistoryLimits, stop: CancellationToken) {
-    let directory = Arc::new(HistoryDirectory::new(&node.history_directory()));
-    node.serve_history(Arc::new(Served(Arc::clone(&directory))));
+/// Opens the data directory once. The member works without its history, so a failure only delays that.
+async fn open(node: &Node) -> Arc<MemberHistory> {
+    let mut outage = Outage::default();
+    loop {
+        match node.open_data_directory().await {
+            Ok(data_dir) => return Arc::new(MemberHistory::new(data_dir, &node.history_directory())),
+            Err(error) if outage.begin() => {
+                tracing::error!(%error, "opening the data directory for the history failed; trying again");
+            }
+            Err(_) => {}
+        }
+        sleep(OPEN_PAUSE).await;
+    }
+}
+
+async fn keep(node: &Node, history: Arc<MemberHistory>, limits: HistoryLimits, stop: CancellationToken) {
+    node.serve_history(Arc::new(Served(Arc::clone(&history))));
     if stop.run_until_cancelled(super::wait_for_quorum(node)).await.is_none() {
         return;
     }
@@ -75,5 +94,5 @@ async fn keep(node: &Node, limits: HistoryLimits, stop: CancellationToken) {
     let storage = Arc::new(Embedded::new(node.clone()));
     let owner = node.clone();
     let make_room = Arc::new(move |bytes| owner.make_room_for_history(bytes));
-    keep_history(directory, storage, limits, make_room, stop).await;
+    keep_history(history, storage, limits, make_room, stop).await;
 }

@@ -153,7 +153,9 @@ fn is_amazon_s3(url: &str) -> bool {
 
 fn local(path: &Path, creates: bool) -> Result<Location> {
     if path.join(PACKS).is_dir() {
-        return Ok(Location::History(Arc::new(HistoryDirectory::new(path))));
+        let history = HistoryDirectory::at(path);
+        let history = history.map_err(|source| Error::Directory { path: path.to_owned(), source })?;
+        return Ok(Location::History(Arc::new(history)));
     }
     directory(path, creates).map(Location::Bucket)
 }

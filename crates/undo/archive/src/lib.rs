@@ -36,7 +36,7 @@ pub use files::Archive;
 pub use format::Record;
 pub use keys::Keys;
 pub use manifest::{ClockJump, KeyUse, Moment, Position, Span};
-pub use member::{HistoryDirectory, HistoryLimits, MakeRoom, delete_history, expire_history, keep_history};
+pub use member::{HistoryLimits, MakeRoom, MemberHistory, delete_history, expire_history, keep_history};
 pub use reader::{
     ArchiveKey, OldValues, OldValuesReport, Progress, Protection, Reader, Scan, ScanEnd, Target, is_at_limit,
 };

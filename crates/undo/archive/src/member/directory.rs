@@ -10,26 +10,30 @@
 //! their names at any time. Nothing here keeps a pack open, because that would keep its space.
 
 use super::frame::{self, Extent};
-use super::if_exists;
+use super::handle::DirectoryHandle;
+use super::{KEY_FILE, if_exists};
 use crate::files::{CONDITION_CHECK, SEGMENTS, SNAPSHOTS};
 use parking_lot::Mutex;
 use pintle_wire::pintle::history::read_response::Outcome;
 use pintle_wire::pintle::history::{Chunk, Directory};
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use rustix::fs::OFlags;
+use std::collections::BTreeMap;
+use std::fs::File;
 use std::io;
 use std::ops::Bound;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 /// The directory of the packs.
 pub(crate) const PACKS: &str = "packs";
 
-/// The directory of a member's history. All methods block.
+/// The open directory of a member's history. All methods block.
 #[derive(Debug)]
-pub struct HistoryDirectory {
-    pub(super) path: PathBuf,
+pub(crate) struct HistoryDirectory {
+    pub(super) handle: DirectoryHandle,
     index: Mutex<Index>,
+    /// Locked while a pack of segments is created or grows.
+    pub(super) appending: Mutex<()>,
 }
 
 /// What is known of the packs. It is built from their headers, and never stored.
@@ -42,17 +46,17 @@ pub(super) struct Index {
 }
 
 impl HistoryDirectory {
-    /// The history in a directory, which need not exist.
-    pub fn new(path: &Path) -> HistoryDirectory {
-        HistoryDirectory { path: path.to_owned(), index: Mutex::default() }
+    pub(super) fn new(handle: DirectoryHandle) -> HistoryDirectory {
+        HistoryDirectory { handle, index: Mutex::default(), appending: Mutex::default() }
     }
 
-    /// Lists a directory of the archive, or reads at most `limit` bytes of a file. `None` if it does not exist or is an
-    /// empty directory.
-    ///
-    /// # Errors
-    /// An I/O error.
-    pub fn read(&self, name: &str, offset: u64, limit: u64) -> io::Result<Option<Outcome>> {
+    /// Opens the directory at a path, for a reader other than its member.
+    pub(crate) fn at(path: &Path) -> io::Result<HistoryDirectory> {
+        Ok(HistoryDirectory::new(DirectoryHandle::new(File::open(path)?)))
+    }
+
+    /// A listing, or a chunk of a file. `None` if it does not exist or is an empty directory.
+    pub(super) fn read(&self, name: &str, offset: u64, limit: u64) -> io::Result<Option<Outcome>> {
         if let Some(chunk) = self.chunk(name, offset, limit)? {
             return Ok(Some(Outcome::Chunk(chunk)));
         }
@@ -74,17 +78,17 @@ impl HistoryDirectory {
     fn open(&self, name: &str) -> io::Result<Option<(File, Extent)>> {
         let packed = self.with_index(|index| index.files.get(name).cloned())?;
         if let Some((pack, extent)) = packed {
-            return Ok(if_exists(File::open(self.pack_path(&pack)))?.map(|file| (file, extent)));
+            return Ok(self.open_if_exists(&pack_path(&pack))?.map(|file| (file, extent)));
         }
 
-        let Some(file) = if_exists(File::open(self.path.join(name)))? else { return Ok(None) };
+        let Some(file) = self.open_if_exists(name)? else { return Ok(None) };
         let metadata = file.metadata()?;
         Ok(metadata.is_file().then_some((file, Extent { offset: 0, length: metadata.len() })))
     }
 
     /// Names of the files and directories in a directory of the archive.
     pub(crate) fn names(&self, directory: &str) -> io::Result<Vec<String>> {
-        let mut names = list(&self.path.join(directory))?;
+        let mut names = self.handle.list(directory)?;
         names.extend(self.with_index(|index| index.names(directory))?);
         Ok(names.into_iter().collect())
     }
@@ -94,14 +98,19 @@ impl HistoryDirectory {
         Ok(!self.names(SNAPSHOTS)?.is_empty() && !self.names(SEGMENTS)?.is_empty())
     }
 
-    pub(super) fn pack_path(&self, pack: &str) -> PathBuf {
-        self.path.join(PACKS).join(pack)
+    /// The text of the key. `None` if its file is missing.
+    pub(super) fn key(&self) -> io::Result<Option<String>> {
+        self.open_if_exists(KEY_FILE)?.map(io::read_to_string).transpose()
+    }
+
+    fn open_if_exists(&self, name: &str) -> io::Result<Option<File>> {
+        if_exists(self.handle.open(name, OFlags::RDONLY))
     }
 
     /// Whether release 0.4 has run after the packs were written, so that its loose files have used their numbers again.
     /// It creates this file before any other, and we remove it before we write a pack.
     pub(super) fn has_outdated_packs(&self) -> io::Result<bool> {
-        fs::exists(self.path.join(CONDITION_CHECK))
+        self.handle.has(CONDITION_CHECK)
     }
 
     /// Brings the index up to date, and reads it. Packs grow and disappear without notice: the archiver may be another
@@ -110,16 +119,16 @@ impl HistoryDirectory {
         let mut index = self.index.lock();
         let mut sizes = BTreeMap::new();
         if !self.has_outdated_packs()? {
-            for pack in list(&self.path.join(PACKS))? {
-                let metadata = if_exists(fs::metadata(self.pack_path(&pack)))?;
-                sizes.extend(metadata.map(|metadata| (pack, metadata.len())));
+            for pack in self.handle.list(PACKS)? {
+                let size = self.handle.size(pack_path(&pack))?;
+                sizes.extend(size.map(|size| (pack, size)));
             }
         }
 
         index.forget_deleted(&sizes);
         for (pack, size) in sizes {
             let is_current = index.packs.get(pack.as_str()) == Some(&size);
-            if !is_current && let Some(file) = if_exists(File::open(self.pack_path(&pack)))? {
+            if !is_current && let Some(file) = self.open_if_exists(&pack_path(&pack))? {
                 index.add_files(&pack.into(), &file, size)?;
             }
         }
@@ -164,8 +173,7 @@ impl Index {
     }
 }
 
-/// The names in a directory on the disk. A missing one has none.
-pub(super) fn list(directory: &Path) -> io::Result<BTreeSet<String>> {
-    let entries = if_exists(fs::read_dir(directory))?.into_iter().flatten();
-    entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+/// The name of a pack, relative to the directory of the history.
+pub(super) fn pack_path(pack: &str) -> String {
+    format!("{PACKS}/{pack}")
 }

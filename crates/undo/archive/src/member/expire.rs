@@ -4,15 +4,13 @@
 //! decides here. A clock that is ahead can only cost files that the member does not serve.
 
 use super::keep::open_with_key;
-use super::{HistoryDirectory, KEY_FILE, PACKS, PackWriter, if_exists};
+use super::{HistoryDirectory, KEY_FILE, MemberHistory, PACKS, PackWriter};
 use crate::error::{Error, Result};
 use crate::files::blocking;
 use crate::manifest::Manifest;
 use crate::time::Timestamp;
 use pintle_retry::Outage;
-use std::fs;
-use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -22,13 +20,13 @@ const USUAL_RETENTION: Duration = Duration::from_secs(24 * 3600);
 /// Longest time between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Deletes the history in a directory. After a failure, it tries again.
-pub async fn delete_history(directory: &Path) {
-    let writer = writer_of(directory);
+/// Deletes a history. After a failure, it tries again.
+pub async fn delete_history(history: &Arc<MemberHistory>) {
+    let directory = &history.path;
     let mut outage = Outage::default();
     loop {
-        let writer = Arc::clone(&writer);
-        match blocking(move || Ok(delete_all(&writer)?)).await {
+        let history = Arc::clone(history);
+        match blocking(move || Ok(delete_all(&history)?)).await {
             Ok(()) => {
                 return tracing::info!(directory = %directory.display(), "history is off; its files are deleted");
             }
@@ -41,14 +39,14 @@ pub async fn delete_history(directory: &Path) {
     }
 }
 
-/// Deletes the files in a directory as they expire. Returns when none is left. Files that can't be read stay, because
+/// Deletes the files of a history as they expire. Returns when none is left. Files that can't be read stay, because
 /// their retention is unknown.
-pub async fn expire_history(directory: &Path) {
-    let writer = writer_of(directory);
+pub async fn expire_history(history: &Arc<MemberHistory>) {
+    let directory = &history.path;
     let mut outage = Outage::default();
     loop {
-        match expire_snapshots(&writer).await {
-            Ok(()) | Err(Error::Empty) => return delete_history(directory).await,
+        match expire_snapshots(history).await {
+            Ok(()) | Err(Error::Empty) => return delete_history(history).await,
             Err(error) if outage.begin() => tracing::error!(
                 %error,
                 directory = %directory.display(),
@@ -60,23 +58,25 @@ pub async fn expire_history(directory: &Path) {
     }
 }
 
-fn writer_of(directory: &Path) -> Arc<PackWriter> {
+fn writer_of(directory: Arc<HistoryDirectory>) -> Arc<PackWriter> {
     // It only deletes, and so needs no room.
-    Arc::new(PackWriter::new(Arc::new(HistoryDirectory::new(directory)), Arc::new(|_| Ok(()))))
+    Arc::new(PackWriter::new(directory, Arc::new(|_| Ok(()))))
 }
 
 /// Deletes one snapshot after the other, each with its segments. Returns when the last one has expired, too.
-async fn expire_snapshots(writer: &Arc<PackWriter>) -> Result<()> {
-    let opener = Arc::clone(writer);
-    let open =
-        move || if opener.directory.has_history()? { open_with_key(&opener) } else { Err(Error::Empty) };
-    let (archive, _) = blocking(open).await?;
+async fn expire_snapshots(history: &Arc<MemberHistory>) -> Result<()> {
+    let opener = Arc::clone(history);
+    let open = move || match opener.open()? {
+        Some(directory) if directory.has_history()? => open_with_key(&writer_of(directory)),
+        _ => Err(Error::Empty),
+    };
+    let archive = blocking(open).await?.archive;
     let manifest = archive.quick_reader().await?.manifest;
 
     let retention = retention_of(&manifest);
     let end = manifest.span().end();
     tracing::warn!(
-        directory = %writer.directory.path.display(),
+        directory = %history.path.display(),
         ?retention,
         last_change = %end,
         "history is off, and its files expire by the retention that wrote them; a history retention of 0 deletes them now"
@@ -106,16 +106,13 @@ fn retention_of(manifest: &Manifest) -> Duration {
     manifest.retention.map_or(reach.max(USUAL_RETENTION), |retention| retention.period)
 }
 
-fn delete_all(writer: &PackWriter) -> io::Result<()> {
-    let directory = &writer.directory.path;
-    writer.clear()?;
-    // The directory may be a link, whose removal would leave its content.
-    if_exists(fs::remove_dir_all(directory.join(PACKS)))?;
-    if_exists(fs::remove_file(directory.join(KEY_FILE)))?;
-
-    match if_exists(fs::remove_dir_all(directory)) {
-        // It is a mount point, and empty now.
-        Err(error) if error.kind() == ErrorKind::ResourceBusy => Ok(()),
-        removed => removed.map(drop),
+fn delete_all(history: &MemberHistory) -> io::Result<()> {
+    if let Some(directory) = history.open()? {
+        let writer = writer_of(directory);
+        writer.clear()?;
+        // The directory may be a link, whose removal would leave its content.
+        writer.directory.handle.remove_all(PACKS)?;
+        writer.directory.handle.remove_file(KEY_FILE)?;
     }
+    history.remove()
 }

@@ -1,16 +1,15 @@
 //! Runs the archiver of a member. The member works without its history, so no failure here ends the process.
 
-use super::writer::sync_directory;
-use super::{HistoryDirectory, KEY_FILE, MakeRoom, PackWriter, if_exists};
+use super::handle::DirectoryHandle;
+use super::{HistoryDirectory, KEY_FILE, MakeRoom, MemberHistory, PackWriter};
 use crate::archiver::{Settings, run};
 use crate::error::{Error, Result};
 use crate::files::{Archive, Location, blocking};
 use crate::keys::Keys;
 use pintle_retry::{Backoff, LogLimit};
 use pintle_storage::Storage;
-use std::fs::{self, DirBuilder, File};
+use rustix::fs::OFlags;
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,25 +32,32 @@ pub struct HistoryLimits {
     pub max_bytes: u64,
 }
 
-/// Archives `storage` into `directory` until `stop`.
-pub async fn keep_history(
+/// A history that an archiver can continue.
+pub(super) struct Opened {
+    pub(super) archive: Archive,
     directory: Arc<HistoryDirectory>,
+    /// The text of its key.
+    key: String,
+}
+
+/// Archives `storage` into `history` until `stop`.
+pub async fn keep_history(
+    history: Arc<MemberHistory>,
     storage: Arc<dyn Storage>,
     limits: HistoryLimits,
     make_room: MakeRoom,
     stop: CancellationToken,
 ) {
-    let writer = Arc::new(PackWriter::new(Arc::clone(&directory), make_room));
     let errors = LogLimit::new(RETRY_AFTER);
     let mut backoff = Backoff::new(INTERVAL, RETRY_AFTER);
 
     loop {
         let began = Instant::now();
-        let (error, pause) = match open(&writer).await {
+        let (error, pause) = match open(&history, &make_room).await {
             // Opening is cheap, and a compaction during the pause would leave a gap.
             Err(error) => (error, INTERVAL),
             Ok(opened) => {
-                let Err(error) = archive(opened, &directory.path, &storage, limits, &stop).await else {
+                let Err(error) = archive(opened, &history, &storage, limits, &stop).await else {
                     return;
                 };
                 if began.elapsed() > RETRY_AFTER {
@@ -62,7 +68,7 @@ pub async fn keep_history(
             }
         };
 
-        report(&error, &directory.path, &errors);
+        report(&error, &history.path, &errors);
         if stop.run_until_cancelled(sleep(pause)).await.is_none() {
             return;
         }
@@ -88,8 +94,8 @@ fn report(error: &Error, directory: &Path, errors: &LogLimit) {
 
 /// Succeeds only when the archiver is stopped.
 async fn archive(
-    (archive, key): (Archive, String),
-    directory: &Path,
+    Opened { archive, directory, key }: Opened,
+    history: &Arc<MemberHistory>,
     storage: &Arc<dyn Storage>,
     limits: HistoryLimits,
     stop: &CancellationToken,
@@ -105,72 +111,74 @@ async fn archive(
 
     tokio::select! {
         outcome = run(archive, Arc::clone(storage), settings, stop.clone()) => outcome,
-        outcome = change_of_key(directory, &key) => outcome.and(Err(Error::Deleted)),
+        outcome = replacement(history, &directory, &key) => outcome.and(Err(Error::Deleted)),
     }
 }
 
-async fn change_of_key(directory: &Path, key: &str) -> Result<()> {
+/// Waits until the history has another directory or another key.
+async fn replacement(
+    history: &Arc<MemberHistory>,
+    directory: &Arc<HistoryDirectory>,
+    key: &str,
+) -> Result<()> {
     loop {
         sleep(INTERVAL).await;
-        let directory = directory.to_owned();
-        if blocking(move || Ok(read_key(&directory)?)).await?.as_deref() != Some(key) {
+        let (history, directory) = (Arc::clone(history), Arc::clone(directory));
+        let read_key = move || match history.open()? {
+            Some(current) if Arc::ptr_eq(&current, &directory) => Ok(current.key()?),
+            _ => Ok(None),
+        };
+        if blocking(read_key).await?.as_deref() != Some(key) {
             return Ok(());
         }
     }
 }
 
-/// Returns the archive, and the text of its key.
-pub(super) async fn open(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
-    let writer = Arc::clone(writer);
-    let (archive, key) = blocking(move || open_directory(&writer)).await?;
+/// Opens the history, or begins one.
+pub(super) async fn open(history: &Arc<MemberHistory>, make_room: &MakeRoom) -> Result<Opened> {
+    let (history, make_room) = (Arc::clone(history), Arc::clone(make_room));
+    let opened = blocking(move || open_directory(&history, make_room)).await?;
 
     // The member may have deleted all snapshots but one that was not complete. The archiver deals with other errors.
-    if matches!(archive.quick_reader().await, Err(Error::Empty)) {
-        archive.change_packs(|packs| Ok(packs.clear()?)).await?;
+    if matches!(opened.archive.quick_reader().await, Err(Error::Empty)) {
+        opened.archive.change_packs(|packs| Ok(packs.clear()?)).await?;
     }
-    Ok((archive, key))
+    Ok(opened)
 }
 
-fn open_directory(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
-    let directory = &writer.directory.path;
-    writer.check_room()?;
+fn open_directory(history: &MemberHistory, make_room: MakeRoom) -> Result<Opened> {
+    // The directory and the key need a little room, too.
+    make_room(0)?;
+    let writer = Arc::new(PackWriter::new(history.open_or_create()?, make_room));
 
     if !writer.directory.has_history()? {
         writer.clear()?;
-        if read_key(directory)?.is_none() {
-            create_key(directory)?;
+        if writer.directory.key()?.is_none() {
+            create_key(&writer.directory.handle)?;
         }
     }
-    let opened = open_with_key(writer)?;
+    let opened = open_with_key(&writer)?;
 
     writer.take_over()?;
     Ok(opened)
 }
 
-/// Returns the archive, and the text of its key. It changes no file.
-pub(super) fn open_with_key(writer: &Arc<PackWriter>) -> Result<(Archive, String)> {
-    let key = read_key(&writer.directory.path)?;
+/// It changes no file.
+pub(super) fn open_with_key(writer: &Arc<PackWriter>) -> Result<Opened> {
+    let directory = Arc::clone(&writer.directory);
+    let key = directory.key()?;
     let key =
         key.ok_or_else(|| io::Error::other(format!("the file `{KEY_FILE}` is missing; put it back")))?;
     let keys = Keys::parse(&key).ok_or_else(|| io::Error::other("the file with its key is damaged"))?;
-    Ok((Archive::at(Location::OwnHistory(Arc::clone(writer)), keys), key))
+    Ok(Opened { archive: Archive::at(Location::OwnHistory(Arc::clone(writer)), keys), directory, key })
 }
 
-fn read_key(directory: &Path) -> io::Result<Option<String>> {
-    if_exists(fs::read_to_string(directory.join(KEY_FILE)))
-}
+fn create_key(directory: &DirectoryHandle) -> io::Result<()> {
+    const UNFINISHED: &str = "key.new";
 
-fn create_key(directory: &Path) -> io::Result<()> {
-    // It creates no parents, because a data directory that was removed must stay away.
-    if !directory.exists() {
-        DirBuilder::new().mode(0o700).create(directory)?;
-    }
-
-    let key = Keys::generate();
-    let unfinished = directory.join("key.new");
-    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
-    file.write_all(key.as_bytes())?;
+    let mut file = directory.open(UNFINISHED, OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC)?;
+    file.write_all(Keys::generate().as_bytes())?;
     file.sync_all()?;
-    fs::rename(unfinished, directory.join(KEY_FILE))?;
-    sync_directory(directory)
+    directory.rename(UNFINISHED, KEY_FILE)?;
+    directory.sync()
 }

@@ -4,21 +4,24 @@
 //! keep       the member runs an archiver             remote  an API server reads the files through storage
 //! directory  finds the files in their packs          writer  appends to the packs
 //! frame      the format of a pack                    expire  deletes a history that is off
+//! history    finds it in the open data directory     handle  an open directory
 //! ```
 //! The member owns the disk. It deletes the oldest packs when it needs their space, and archivers and readers follow.
 
 mod directory;
 mod expire;
 mod frame;
+mod handle;
+mod history;
 mod keep;
 mod remote;
 #[cfg(test)]
 mod tests;
 mod writer;
 
-pub use directory::HistoryDirectory;
-pub(crate) use directory::PACKS;
+pub(crate) use directory::{HistoryDirectory, PACKS};
 pub use expire::{delete_history, expire_history};
+pub use history::MemberHistory;
 pub use keep::{HistoryLimits, keep_history};
 pub(crate) use remote::MemberFiles;
 pub use writer::MakeRoom;

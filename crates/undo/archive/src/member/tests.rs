@@ -1,14 +1,14 @@
 //! A history on a real directory, with storage in memory. The tests delete packs as a member does.
 
-use super::directory::list;
-use super::{HistoryDirectory, KEY_FILE, PACKS, PackWriter, keep};
+use super::{KEY_FILE, MakeRoom, MemberHistory, PACKS, delete_history, keep};
 use crate::{Archive, Error, Keys, Reader, Record, Selection, Settings, Target, run};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_testkit::eventually;
 use std::fs::{self, File};
 use std::io::Write;
-use std::path::Path;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -24,19 +24,26 @@ const RARE_SNAPSHOTS: Settings = Settings {
 const FREQUENT_SNAPSHOTS: Settings = Settings { snapshot_interval: Duration::ZERO, ..RARE_SNAPSHOTS };
 
 struct Setup {
-    directory: TempDir,
+    /// Has the data directory.
+    root: TempDir,
+    path: PathBuf,
+    history: Arc<MemberHistory>,
     storage: Arc<Memory>,
 }
 
 impl Setup {
     fn new() -> Setup {
-        let directory = TempDir::new().unwrap();
-        fs::write(directory.path().join(KEY_FILE), Keys::generate()).unwrap();
-        Setup { directory, storage: Arc::new(Memory::new()) }
+        let root = TempDir::new().unwrap();
+        let path = root.path().join("data/history");
+        fs::create_dir_all(&path).unwrap();
+        fs::write(path.join(KEY_FILE), Keys::generate()).unwrap();
+
+        let history = Arc::new(MemberHistory::new(File::open(root.path().join("data")).unwrap(), &path));
+        Setup { root, path, history, storage: Arc::new(Memory::new()) }
     }
 
     fn path(&self) -> &Path {
-        self.directory.path()
+        &self.path
     }
 
     fn keys(&self) -> Keys {
@@ -45,8 +52,8 @@ impl Setup {
 
     /// The history as its member writes it.
     async fn own(&self) -> Archive {
-        let directory = Arc::new(HistoryDirectory::new(self.path()));
-        keep::open(&Arc::new(PackWriter::new(directory, Arc::new(|_| Ok(()))))).await.unwrap().0
+        let make_room: MakeRoom = Arc::new(|_| Ok(()));
+        keep::open(&self.history, &make_room).await.unwrap().archive
     }
 
     /// The history as release 0.4 writes and reads it.
@@ -60,7 +67,7 @@ impl Setup {
     }
 
     fn packs(&self) -> Vec<String> {
-        list(&self.path().join(PACKS)).unwrap().into_iter().collect()
+        list(&self.path().join(PACKS))
     }
 
     /// Runs an archiver for `count` writes, each in its own segment. The value of a write is its revision.
@@ -83,6 +90,13 @@ impl Setup {
         outcome.unwrap();
         archive.reader().await.unwrap()
     }
+}
+
+fn list(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).unwrap();
+    let mut names = Vec::from_iter(entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()));
+    names.sort();
+    names
 }
 
 /// Checks all files and the state at each revision. Returns the first and the last revision.
@@ -161,6 +175,57 @@ async fn archiver_goes_on_without_the_oldest_packs_and_begins_again_without_a_sn
     assert_eq!(assert_intact(&reader).await, (last + 2, last + 4));
 }
 
+/// To a process, a directory that is moved to a path looks like a volume that is mounted there.
+#[tokio::test]
+async fn volume_over_the_data_directory_gets_no_file_and_gives_no_key() {
+    let setup = Setup::new();
+    let (data, hidden) = (setup.root.path().join("data"), setup.root.path().join("hidden"));
+    setup.archive(&setup.own().await, RARE_SNAPSHOTS, 2).await;
+
+    fs::rename(&data, &hidden).unwrap();
+    fs::create_dir(&data).unwrap();
+    let own = setup.own().await;
+    setup.archive(&own, RARE_SNAPSHOTS, 2).await;
+    assert!(list(&data).is_empty());
+
+    fs::rename(&hidden, &data).unwrap();
+    setup.archive(&own, RARE_SNAPSHOTS, 2).await;
+    assert_eq!(assert_intact(&setup.reader().await.unwrap()).await, (1, 7));
+}
+
+#[tokio::test]
+async fn volume_over_the_history_gets_a_history_with_its_own_key() {
+    let setup = Setup::new();
+    let (hidden, volume) = (setup.root.path().join("hidden"), setup.root.path().join("volume"));
+    setup.archive(&setup.own().await, RARE_SNAPSHOTS, 2).await;
+
+    fs::rename(setup.path(), &hidden).unwrap();
+    fs::create_dir(setup.path()).unwrap();
+    let on_volume = setup.own().await;
+    fs::rename(setup.path(), &volume).unwrap();
+    fs::rename(&hidden, setup.path()).unwrap();
+
+    assert_eq!(assert_intact(&setup.archive(&on_volume, RARE_SNAPSHOTS, 2).await).await, (3, 5));
+    assert_eq!(assert_intact(&setup.reader().await.unwrap()).await, (1, 3));
+}
+
+#[tokio::test]
+async fn deletion_empties_a_linked_history_and_follows_no_link_in_it() {
+    let setup = Setup::new();
+    setup.archive(&setup.loose(), RARE_SNAPSHOTS, 1).await;
+    setup.archive(&setup.own().await, RARE_SNAPSHOTS, 1).await;
+
+    let (linked, foreign) = (setup.root.path().join("linked"), setup.root.path().join("foreign"));
+    fs::rename(setup.path(), &linked).unwrap();
+    symlink(&linked, setup.path()).unwrap();
+    fs::create_dir_all(foreign.join("kept")).unwrap();
+    symlink(&foreign, linked.join("segments/link")).unwrap();
+
+    delete_history(&setup.history).await;
+    assert!(setup.history.is_absent() && list(&linked).is_empty());
+    assert_eq!(list(&foreign), ["kept"]);
+}
+
 #[tokio::test]
 async fn loose_files_are_continued_until_they_expire() {
     let setup = Setup::new();
@@ -171,7 +236,7 @@ async fn loose_files_are_continued_until_they_expire() {
     let expiring = Settings { retention: Duration::ZERO, ..FREQUENT_SNAPSHOTS };
     eventually!({
         setup.archive(&setup.own().await, expiring, 10).await;
-        list(setup.path()).unwrap().iter().eq([KEY_FILE, PACKS])
+        list(setup.path()) == [KEY_FILE, PACKS]
     })
     .await;
     assert!(assert_intact(&setup.reader().await.unwrap()).await.0 > 21);

@@ -1,13 +1,12 @@
 //! Writes the packs of a member's history. It asks the member for room before each write, and never measures the disk.
 
-use super::directory::{HistoryDirectory, PACKS, list};
+use super::directory::{HistoryDirectory, PACKS, pack_path};
 use super::{frame, if_exists};
 use crate::error::{Error, Result};
 use crate::files::{CONDITION_CHECK, DIRECTORIES, SNAPSHOTS, segment_name};
-use parking_lot::Mutex;
-use std::fs::{self, DirBuilder, File};
+use rustix::fs::OFlags;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,39 +26,37 @@ pub type MakeRoom = Arc<dyn Fn(u64) -> io::Result<()> + Send + Sync>;
 pub(crate) struct PackWriter {
     pub(crate) directory: Arc<HistoryDirectory>,
     make_room: MakeRoom,
-    /// Locked while a pack of segments is created or grows.
-    appending: Mutex<()>,
 }
 
 impl PackWriter {
     pub(super) fn new(directory: Arc<HistoryDirectory>, make_room: MakeRoom) -> PackWriter {
-        PackWriter { directory, make_room, appending: Mutex::default() }
+        PackWriter { directory, make_room }
     }
 
     /// Fails unless the member has room for a few small files.
-    pub(super) fn check_room(&self) -> io::Result<()> {
+    fn check_room(&self) -> io::Result<()> {
         (self.make_room)(0)
     }
 
-    /// Prepares the directory, which must exist, for new packs.
+    /// Prepares the directory for new packs.
     pub(super) fn take_over(&self) -> io::Result<()> {
-        let path = &self.directory.path;
+        let handle = &self.directory.handle;
         if self.directory.has_outdated_packs()? {
-            if_exists(fs::remove_dir_all(path.join(PACKS)))?;
-            sync_directory(path)?;
-            fs::remove_file(path.join(CONDITION_CHECK))?;
+            handle.remove_all(PACKS)?;
+            handle.sync()?;
+            handle.remove_file(CONDITION_CHECK)?;
         }
 
-        if !fs::exists(path.join(PACKS))? {
-            DirBuilder::new().mode(0o700).create(path.join(PACKS))?;
+        if !handle.has(PACKS)? {
+            handle.create_directory(PACKS)?;
         }
-        sync_directory(path)
+        handle.sync()
     }
 
     /// Deletes all files but the key. Snapshots go first, so that a crash leaves no history with holes.
     pub(super) fn clear(&self) -> io::Result<()> {
         for name in DIRECTORIES {
-            if_exists(fs::remove_dir_all(self.directory.path.join(name)))?;
+            self.directory.handle.remove_all(name)?;
         }
         self.delete_packs_below(u64::MAX)
     }
@@ -67,7 +64,7 @@ impl PackWriter {
     /// Whether the segment `sequence` is in a pack that was begun after the snapshot at `previous`. If not, it begins
     /// one. A snapshot waits for that, so that all segments before it can be deleted with the previous snapshot.
     pub(crate) fn rotate(&self, previous: u64, sequence: u64) -> Result<bool> {
-        let _appending = self.appending.lock();
+        let _appending = self.directory.appending.lock();
         if self.pack_number_of(sequence)?.is_some_and(|number| number > previous) {
             return Ok(true);
         }
@@ -79,7 +76,7 @@ impl PackWriter {
 
     /// Creates the pack for the snapshot at a segment. Its name comes just before that of the segment's pack.
     pub(crate) fn begin_snapshot(&self, snapshot: &str, sequence: u64) -> Result<()> {
-        let _appending = self.appending.lock();
+        let _appending = self.directory.appending.lock();
         // The snapshot that begins a span is written before its segment.
         let number = self.pack_number_of(sequence)?.unwrap_or(sequence);
         self.create_pack(&segments_pack(number))?;
@@ -94,7 +91,7 @@ impl PackWriter {
             return Ok(true);
         }
 
-        let _appending = self.appending.lock();
+        let _appending = self.directory.appending.lock();
         if self.directory.chunk(name, 0, 0)?.is_some() {
             return Ok(false);
         }
@@ -128,9 +125,9 @@ impl PackWriter {
 
     fn create_pack(&self, pack: &str) -> Result<()> {
         self.check_room()?;
-        let path = self.directory.pack_path(pack);
-        if_exists(File::options().append(true).create(true).mode(0o600).open(path))?.ok_or(Error::Deleted)?;
-        Ok(sync_directory(&self.directory.path.join(PACKS))?)
+        let packs = if_exists(self.directory.handle.subdirectory(PACKS))?.ok_or(Error::Deleted)?;
+        if_exists(packs.open(pack, OFlags::WRONLY | OFlags::CREATE))?.ok_or(Error::Deleted)?;
+        Ok(packs.sync()?)
     }
 
     fn append(&self, pack: &str, name: &str, content: &[u8]) -> Result<()> {
@@ -138,7 +135,7 @@ impl PackWriter {
         (self.make_room)(frame.len() as u64)?;
 
         let end = self.directory.with_index(|index| index.packs.get(pack).copied())?;
-        let file = if_exists(File::options().write(true).open(self.directory.pack_path(pack)))?;
+        let file = if_exists(self.directory.handle.open(pack_path(pack), OFlags::WRONLY))?;
         let (end, file) = end.zip(file).ok_or(Error::Deleted)?;
 
         // A crash or a full disk may have left a part of a file.
@@ -151,8 +148,7 @@ impl PackWriter {
 
     /// Deletes the pack of a snapshot, if it has one.
     pub(crate) fn delete_snapshot(&self, snapshot: &str) -> io::Result<()> {
-        self.pack_of_snapshot(snapshot)?
-            .map_or(Ok(()), |pack| remove_in_steps(&self.directory.pack_path(&pack)))
+        self.pack_of_snapshot(snapshot)?.map_or(Ok(()), |pack| self.remove_in_steps(&pack))
     }
 
     /// Deletes the packs that the snapshot at a segment does not need.
@@ -161,20 +157,36 @@ impl PackWriter {
     }
 
     fn delete_packs_below(&self, number: u64) -> io::Result<()> {
-        let packs = list(&self.directory.path.join(PACKS))?;
+        let packs = self.directory.handle.list(PACKS)?;
         let mut below = packs.iter().filter(|pack| number_of(pack) < number);
-        below.try_for_each(|pack| remove_in_steps(&self.directory.pack_path(pack)))
+        below.try_for_each(|pack| self.remove_in_steps(pack))
+    }
+
+    fn remove_in_steps(&self, pack: &str) -> io::Result<()> {
+        let handle = &self.directory.handle;
+        let Some(file) = if_exists(handle.open(pack_path(pack), OFlags::WRONLY))? else { return Ok(()) };
+        handle.remove_file(pack_path(pack))?;
+
+        // A copy with hard links must keep its content.
+        let metadata = file.metadata()?;
+        let mut size = if metadata.nlink() == 0 { metadata.len() } else { 0 };
+        while size > FREE_STEP {
+            size -= FREE_STEP;
+            file.set_len(size)?;
+            std::thread::sleep(FREE_PAUSE);
+        }
+        Ok(())
     }
 
     /// Deletes a loose file of release 0.4, and the directories that become empty. A packed file goes with its pack.
     pub(crate) fn delete_loose(&self, name: &str) -> io::Result<()> {
-        if_exists(fs::remove_file(self.directory.path.join(name)))?;
+        self.directory.handle.remove_file(name)?;
 
         for parent in Path::new(name).ancestors().skip(1).filter(|parent| *parent != Path::new("")) {
-            match if_exists(fs::remove_dir(self.directory.path.join(parent))) {
+            match self.directory.handle.remove_directory(parent) {
                 Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => break,
                 removed => removed?,
-            };
+            }
         }
         Ok(())
     }
@@ -186,23 +198,4 @@ fn segments_pack(number: u64) -> String {
 
 fn number_of(pack: &str) -> u64 {
     pack.split(['-', '.']).next().and_then(|number| number.parse().ok()).unwrap_or_default()
-}
-
-fn remove_in_steps(path: &Path) -> io::Result<()> {
-    let Some(file) = if_exists(File::options().write(true).open(path))? else { return Ok(()) };
-    if_exists(fs::remove_file(path))?;
-
-    // A copy with hard links must keep its content.
-    let metadata = file.metadata()?;
-    let mut size = if metadata.nlink() == 0 { metadata.len() } else { 0 };
-    while size > FREE_STEP {
-        size -= FREE_STEP;
-        file.set_len(size)?;
-        std::thread::sleep(FREE_PAUSE);
-    }
-    Ok(())
-}
-
-pub(super) fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
 }

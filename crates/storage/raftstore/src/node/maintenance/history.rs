@@ -9,7 +9,7 @@ use crate::raft::PeerError;
 use pintle_wire::pintle::history::read_response::Outcome;
 use pintle_wire::pintle::history::{Directory, ReadRequest, ReadResponse};
 use std::fmt::Debug;
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
@@ -30,6 +30,19 @@ impl Node {
     /// The directory of this member's history. It need not exist.
     pub fn history_directory(&self) -> PathBuf {
         self.inner.data_dir.path().join(HISTORY)
+    }
+
+    /// Opens the data directory, so that the history stays in it whatever happens to its path.
+    ///
+    /// # Errors
+    /// If the path already leads to another directory, or an I/O error.
+    pub async fn open_data_directory(&self) -> io::Result<File> {
+        let opening = self.inner.on_disk(|inner| {
+            let directory = File::open(inner.data_dir.path())?;
+            inner.member_file.check_owner()?;
+            Ok(directory)
+        });
+        opening.await
     }
 
     /// Serves these files from now on. Files that no archiver continues are not served, because they may be from before a
@@ -56,8 +69,10 @@ impl Node {
     pub(crate) async fn purge_history(&self) -> io::Result<()> {
         let directory = self.history_directory();
         let gate = Arc::clone(&self.inner.gate);
+        let member_file = Arc::clone(&self.inner.member_file);
         let purge = move || loop {
             let _operation = gate.enter()?;
+            member_file.check_owner()?;
             match fs::remove_dir_all(&directory) {
                 // The archiver has added a file meanwhile. It stops, because its key is gone.
                 Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => {}
