@@ -2,6 +2,7 @@
 
 use super::Archive;
 use crate::releases::formats;
+use crate::support::all_keys;
 use pintle_meta::{Object, Value};
 use pintle_skip::releases::PREVIOUS_RELEASE;
 use pintle_storage::{Error, Revision, Storage};
@@ -147,6 +148,31 @@ async fn damaged_files_of_one_member_do_not_hide_the_other_copies() {
         api.until(OF_OBJECT, |report| revisions(report) == written).await;
         std::fs::write(snapshot, intact).unwrap();
     }
+}
+
+#[tokio::test]
+async fn archiver_copies_compacted_revisions_from_the_history() {
+    let members = Members::new(1);
+    let _member = members.start(0, &[]);
+    let plan = &members.plan;
+    plan.healthy().await;
+    members.archived([0]).await;
+
+    let archive = Archive::in_directory(&members.directory);
+    let start_archiver = || archive.start(&plan.clients, &[], members.directory.path().join("archiver.log"));
+    let archiver = start_archiver();
+    plan.ctl("put kept before").await.assert_success();
+    archive.until(2).await;
+    archiver.stop().await;
+
+    plan.ctl("put deleted during").await.assert_success();
+    let during = all_keys(&plan.storage()).await;
+    plan.ctl("del deleted").await.assert_success();
+    members.compact([0]).await;
+
+    let _archiver = start_archiver();
+    assert_eq!(archive.until(4).await.len(), 1, "the archive has a gap");
+    assert_eq!(archive.restored_keys(&["--to-revision", "3"]).await, during);
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 //!
 //! The names of these fields are part of the format.
 
+use crate::format::{Record, add_key_names};
 use crate::time::Timestamp;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -21,6 +22,8 @@ pub(crate) const KEY_NAMES_MAX: usize = 256;
 const CLOCK_JUMPS_MAX: usize = 64;
 /// Most ranges of late changes that a span lists. Further ones extend the last.
 const LATE_RANGES_MAX: usize = 64;
+/// Uncertainty of a time from which readers prefer another archive. By default, the marks are a second apart.
+const LATE_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Manifest {
@@ -234,8 +237,21 @@ impl Span {
         self.complete_until = Timestamp::default();
     }
 
+    /// Moves the end behind a change, and fits the times of the change between those that the span has.
+    pub(crate) fn append(&mut self, record: &mut Record) {
+        // A step back that is too small to be a jump must not break the order of the labels.
+        record.time = record.time.max(self.last.time);
+        record.earliest = record.earliest.max(self.complete_until).min(record.time);
+        if record.time.since(record.earliest) > LATE_AFTER {
+            self.note_late(record.revision);
+        }
+
+        self.last.revision = record.revision;
+        self.last.time = record.time;
+    }
+
     /// Records that the time of the newest revision is vague.
-    pub(crate) fn note_late(&mut self, revision: u64) {
+    fn note_late(&mut self, revision: u64) {
         let is_full = self.late.len() >= LATE_RANGES_MAX;
         match self.late.last_mut() {
             Some(last) if is_full || revision <= last.end() + 1 => *last = *last.start()..=revision,
@@ -342,6 +358,17 @@ impl Manifest {
         let before = snapshots.first().map_or(0, |first| first.segment_bytes);
         let of_snapshots: u64 = snapshots.iter().map(|snapshot| snapshot.bytes).sum();
         self.segment_bytes.saturating_sub(before) + of_snapshots
+    }
+
+    /// Records the witness and the encryption keys of the changes in the last segment.
+    pub(crate) fn note_changes(&mut self, records: &[Record]) {
+        if let Some(put) = records.iter().rfind(|record| !record.is_deletion()) {
+            self.witness = Some(Witness::of(put, put.revision));
+        }
+
+        let mut keys = BTreeSet::new();
+        add_key_names(records, &mut keys);
+        self.note_keys(&keys, self.span().last);
     }
 
     /// Records that values at a position need these keys.

@@ -3,13 +3,15 @@
 //! ```text
 //! marks        reads the current revision, so that changes get times even if they are received late; heartbeats
 //! resume       compares the archive with storage; after a gap or a restore, begins a span with a snapshot
+//!   > gap      first tries to copy the compacted revisions from the members' history
 //!   > session  watches all keys, reads the users, roles and tenants, and creates segments
 //! maintenance  takes snapshots, writes summaries, deletes what retention has dropped
 //! watch_keys   reads the file of keys again, so that a new key needs no restart
 //! ```
-//! After a failure it drops its watch and begins again at `resume`. So the history of storage is its only buffer,
-//! and a dead bucket costs storage nothing.
+//! After a failure it drops its watch and begins again at `resume`. So storage and its members' history are its only
+//! buffer, and a dead bucket costs storage nothing.
 
+mod gap;
 mod leases;
 mod maintenance;
 mod marks;

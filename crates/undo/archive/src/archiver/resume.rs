@@ -1,4 +1,5 @@
-//! Decides whether storage continues the archive. If that is not certain, a new span begins.
+//! Decides whether storage continues the archive. If that is not certain, and the members' history
+//! can't show it either, a new span begins.
 //!
 //! While it runs, the client of storage notices a restore itself (`Storage::replaced`). The same checks are made here
 //! against the manifest, for a restore while no archiver ran.
@@ -21,7 +22,7 @@ const UPLOAD_TIME: Duration = Duration::from_secs(2);
 /// The default interval of release 0.2.0, whose segments don't name theirs.
 const FORMER_INTERVAL: Duration = Duration::from_secs(2);
 
-enum Continuity {
+pub(super) enum Continuity {
     Continues,
     /// Storage no longer has the end of the archive.
     Compacted,
@@ -49,14 +50,30 @@ impl Archiver {
             );
         }
 
-        let Some(Tip { head, next, damage }) = tip else {
+        let Some(mut tip) = tip else {
             let manifest = Manifest { archive: Sources.uuid(), ..Manifest::default() };
             return self.begin_span(manifest, 1, 1, cluster).await;
         };
+
+        let mut continuity = self.compare(&tip.head.manifest, cluster).await?;
+        let mut unfilled = None;
+        // A history has no source but its own member, and readers combine those of all members.
+        if matches!(continuity, Continuity::Compacted) && tip.damage.is_none() && !self.archive.is_history() {
+            let after = tip.head.last().revision;
+            match self.fill_gap(&mut tip, cluster).await? {
+                Ok(()) => {
+                    let until = tip.head.last().revision;
+                    tracing::info!(after, until, "the archive has caught up from the members' history");
+                    continuity = Continuity::Continues;
+                }
+                Err(reason) => unfilled = Some(reason),
+            }
+        }
+
+        let Tip { head, next, damage } = tip;
         let Span { timeline, last, .. } = *head.manifest.span();
         let is_intact = damage.is_none() && skipped_after != Some(last.revision);
 
-        let continuity = self.compare(&head.manifest, cluster).await?;
         // Two clusters can have the same ID, and after a compaction nothing tells them apart.
         if !matches!(continuity, Continuity::Continues) {
             self.check_abandoned(&head, next, cluster).await?;
@@ -70,6 +87,7 @@ impl Archiver {
                     after = last.revision,
                     before = head.last().revision,
                     ?damage,
+                    reason = unfilled.map(tracing::field::display),
                     "the archive has a gap; the revisions in it can't be restored"
                 );
                 Ok(head)
@@ -129,20 +147,31 @@ impl Archiver {
     }
 
     async fn compare(&self, manifest: &Manifest, cluster: u64) -> Result<Continuity> {
+        if self.archive.is_history() {
+            self.compare_history(manifest, cluster).await
+        } else {
+            self.compare_archive(manifest, cluster).await
+        }
+    }
+
+    async fn compare_archive(&self, manifest: &Manifest, cluster: u64) -> Result<Continuity> {
         let span = manifest.span();
         if cluster != span.cluster || self.mark().await?.revision < span.last.revision {
             return Ok(Continuity::Diverged);
         }
+        self.compare_with(manifest.witness.as_ref(), span).await
+    }
 
-        match self.compare_with(manifest.witness.as_ref(), span).await? {
-            // The archive of a member is in its own data directory, so it needs no witness.
-            Continuity::Compacted if self.archive.is_history() => self.compare_with(None, span).await,
+    /// The history of a member is in its own data directory, so it needs no witness that compaction has taken.
+    pub(super) async fn compare_history(&self, manifest: &Manifest, cluster: u64) -> Result<Continuity> {
+        match self.compare_archive(manifest, cluster).await? {
+            Continuity::Compacted => self.compare_with(None, manifest.span()).await,
             continuity => Ok(continuity),
         }
     }
 
     /// Without a witness, the read only shows whether the end is compacted.
-    async fn compare_with(&self, witness: Option<&Witness>, span: &Span) -> Result<Continuity> {
+    pub(super) async fn compare_with(&self, witness: Option<&Witness>, span: &Span) -> Result<Continuity> {
         let key = witness.map_or_else(|| vec![0], |witness| witness.key.clone());
         let at = witness.map_or(span.last.revision, |witness| witness.at);
         let kvs = match self.storage.range(RangeRequest::new(KeyRange::key(key)).at(Revision::new(at))).await

@@ -9,13 +9,12 @@ use super::marks::{JUMP_MIN, Offset};
 use super::snapshot::Proposal;
 use super::{Archiver, leases, measure};
 use crate::error::{Error, Result};
-use crate::format::{BATCH_BYTES, Head, Record, add_key_names};
-use crate::manifest::{Manifest, Span, Users, Witness};
+use crate::format::{BATCH_BYTES, Head, Record};
+use crate::manifest::{Manifest, Span, Users};
 use crate::tip::Tip;
 use futures_util::StreamExt;
 use pintle_retry::{Backoff, Outage};
 use pintle_storage::{Error as StorageError, KeyRange, Revision, WatchRequest, WatchStream, WatchUpdate};
-use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,8 +24,6 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of intervals after which a segment without changes records that there were none.
 pub(super) const IDLE_INTERVALS: u32 = 5;
-/// Uncertainty of a time from which readers prefer another archive. By default, the marks are a second apart.
-const LATE_AFTER: Duration = Duration::from_secs(2);
 /// Attempts to create a segment while another archiver takes its number.
 const ATTEMPTS_MAX: usize = 5;
 
@@ -238,16 +235,9 @@ impl<'a> Session<'a> {
 
         let mut records = self.pending.clone();
         for record in &mut records {
-            // A step back that is too small to be a jump must not break the order of the labels.
-            record.time = committed(record).max(span.last.time);
-            let earliest = complete_until(record.revision - 1).unwrap_or_default();
-            record.earliest = earliest.max(span.complete_until).min(record.time);
-            if record.time.since(record.earliest) > LATE_AFTER {
-                span.note_late(record.revision);
-            }
-
-            span.last.revision = record.revision;
-            span.last.time = record.time;
+            record.time = committed(record);
+            record.earliest = complete_until(record.revision - 1).unwrap_or_default();
+            span.append(record);
         }
 
         span.last.sequence += 1;
@@ -258,19 +248,11 @@ impl<'a> Session<'a> {
     fn next_segment(&self, offset: Offset, proposal: Option<&Proposal>) -> (Manifest, Vec<Record>) {
         let mut manifest = self.head.successor();
         let records = self.labelled_records(manifest.span_mut(), offset);
-        let last = manifest.span().last;
+        manifest.note_changes(&records);
 
         if let Some(users) = self.changed_users() {
             manifest.span_mut().users = Some(users);
         }
-        if let Some(put) = self.pending.iter().rfind(|record| !record.is_deletion()) {
-            manifest.witness = Some(Witness::of(put, put.revision));
-        }
-
-        let mut keys = BTreeSet::new();
-        add_key_names(&self.pending, &mut keys);
-        manifest.note_keys(&keys, last);
-
         if let Some(proposal) = proposal {
             proposal.apply(&mut manifest);
         }

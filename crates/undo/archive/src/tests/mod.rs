@@ -1,5 +1,6 @@
 //! Archivers and readers, with storage and a bucket in memory.
 
+mod gaps;
 mod search;
 
 use crate::bucket::Bucket;
