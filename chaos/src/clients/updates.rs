@@ -49,7 +49,7 @@ pub struct WatchOptions {
 }
 
 impl WatchOptions {
-    /// Opens the watch on a storage. Run [`request_progress`](Self::request_progress) beside it.
+    /// Opens the watch on a storage. Run [`request_progress`](Self::request_progress) while the watch is open.
     pub async fn open(&self, storage: &dyn Storage) -> Updates {
         let request = WatchRequest::new(self.range.clone()).from(Revision::new(self.from));
         match storage.watch(if self.prev { request.with_prev() } else { request }).await {
