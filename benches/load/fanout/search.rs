@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::measure::{Incident, Limit, Sample, ServerProcess};
 use crate::progress::note;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ pub(crate) struct Search {
     pub(crate) steps: Vec<Step>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Step {
     /// Seconds since the start of the search.
@@ -40,6 +41,8 @@ pub(crate) struct Step {
     p99_milliseconds: f64,
     write_p99_milliseconds: f64,
     failures: u64,
+    /// The number of failures of each kind, by the text of the first one.
+    errors: BTreeMap<String, u64>,
     generator_kept_up: bool,
     pub(crate) passed: bool,
 }
@@ -148,10 +151,11 @@ impl Course {
             p99_milliseconds: measured.latency(0.99),
             write_p99_milliseconds: details.writes.latency_milliseconds.p99,
             failures,
+            errors: measured.failures.clone(),
             generator_kept_up: measured.generator.kept_up,
             passed: outcome == Outcome::Passed,
         };
-        if outcome != Outcome::Fatal {
+        if outcome != Outcome::Fatal || failures > 0 {
             note(&step);
         }
         self.steps.push(step);
@@ -217,7 +221,8 @@ impl fmt::Display for Step {
             self.events_per_second,
             self.p99_milliseconds,
             self.write_p99_milliseconds
-        )
+        )?;
+        self.errors.iter().try_for_each(|(example, count)| write!(f, "\n{:11}{count} x {example}", ""))
     }
 }
 
@@ -235,6 +240,12 @@ mod tests {
             (next, tried) = (bounds.next(0.2, 1000.0), tried + 1);
         }
         (bounds.passed, tried)
+    }
+
+    #[test]
+    fn failed_step_names_its_errors() {
+        let step = Step { failures: 3, errors: [("no response".to_owned(), 3)].into(), ..Step::default() };
+        assert!(step.to_string().ends_with("3 failures\n           3 x no response"), "{step}");
     }
 
     #[test]
