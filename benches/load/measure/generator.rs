@@ -61,8 +61,10 @@ impl Generator {
         let available = std::thread::available_parallelism().map_or(threads, usize::from);
         let saturated = cores >= SATURATED * threads.min(available) as f64;
 
-        // A delay matters if it explains a good part of the result.
-        let is_late = delays.quantile(0.99) > DELAY_NORMAL.max(p99 / 4);
+        // A delay matters if it explains a good part of the result. It explains no more than the latency that was measured,
+        // because an idle machine has pauses that meet no request. But a long one also lowers the throughput.
+        let delay = delays.quantile(0.99).min(p99).max(delays.quantile(0.9));
+        let is_late = delay > DELAY_NORMAL.max(p99 / 4);
         Generator {
             kept_up: !saturated && !is_late,
             threads,
@@ -172,6 +174,18 @@ mod tests {
         let stalled = Generator::judge(0.1, &timers.finish(), Duration::from_secs(2));
         assert!(!stalled.kept_up && stalled.delay_milliseconds.max >= 1990.0, "{stalled}");
         assert!(Generator::judge(0.1, &timers.finish(), Duration::from_secs(12)).kept_up);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn short_stall_that_no_latency_shows_does_not_count() {
+        let timers = Timers::start();
+        timeout(Duration::from_secs(2), timers.run()).await.unwrap_err();
+        advance(Duration::from_millis(60)).await;
+        assert!(Generator::judge(0.1, &timers.finish(), Duration::from_millis(3)).kept_up);
+        assert!(!Generator::judge(0.1, &timers.finish(), Duration::from_millis(50)).kept_up);
+
+        advance(Duration::from_secs(1)).await;
+        assert!(!Generator::judge(0.1, &timers.finish(), Duration::from_millis(3)).kept_up);
     }
 
     #[tokio::test(start_paused = true)]

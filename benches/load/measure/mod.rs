@@ -108,6 +108,8 @@ pub(crate) async fn measure_until_aborted(
     meter: &Meter,
     load: impl Future<Output = Result<(), Failure>>,
 ) -> Measured {
+    // Finding a process can take long, and that is no delay of the load.
+    let processes = processes.iter().map(Process::follow).collect();
     let timers = Timers::start();
     let mut sampler = Sampler::start(processes, meter, &timers);
     let mut ticks = interval_at(sampler.started + SAMPLE_INTERVAL, SAMPLE_INTERVAL);
@@ -143,8 +145,7 @@ struct Sampler<'a> {
 }
 
 impl<'a> Sampler<'a> {
-    fn start(processes: &[ServerProcess], meter: &'a Meter, timers: &'a Timers) -> Sampler<'a> {
-        let processes: Vec<Process> = processes.iter().map(Process::follow).collect();
+    fn start(processes: Vec<Process>, meter: &'a Meter, timers: &'a Timers) -> Sampler<'a> {
         let started = Instant::now();
         let own_cpu_at_start = own_cpu();
         Sampler {
