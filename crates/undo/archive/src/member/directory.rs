@@ -12,7 +12,7 @@
 use super::frame::{self, Extent};
 use super::handle::DirectoryHandle;
 use super::{KEY_FILE, if_exists};
-use crate::files::{CONDITION_CHECK, SEGMENTS, SNAPSHOTS};
+use crate::files::{SEGMENTS, SNAPSHOTS};
 use parking_lot::Mutex;
 use pintle_wire::pintle::history::read_response::Outcome;
 use pintle_wire::pintle::history::{Chunk, Directory};
@@ -107,22 +107,14 @@ impl HistoryDirectory {
         if_exists(self.handle.open(name, OFlags::RDONLY))
     }
 
-    /// Whether release 0.4 has run after the packs were written, so that its loose files have used their numbers again.
-    /// It creates this file before any other, and we remove it before we write a pack.
-    pub(super) fn has_outdated_packs(&self) -> io::Result<bool> {
-        self.handle.has(CONDITION_CHECK)
-    }
-
     /// Brings the index up to date, and reads it. Packs grow and disappear without notice: the archiver may be another
     /// process, and the member deletes them when it needs their space.
     pub(super) fn with_index<T>(&self, read: impl FnOnce(&Index) -> T) -> io::Result<T> {
         let mut index = self.index.lock();
         let mut sizes = BTreeMap::new();
-        if !self.has_outdated_packs()? {
-            for pack in self.handle.list(PACKS)? {
-                let size = self.handle.size(pack_path(&pack))?;
-                sizes.extend(size.map(|size| (pack, size)));
-            }
+        for pack in self.handle.list(PACKS)? {
+            let size = self.handle.size(pack_path(&pack))?;
+            sizes.extend(size.map(|size| (pack, size)));
         }
 
         index.forget_deleted(&sizes);

@@ -41,7 +41,8 @@ impl PackWriter {
     /// Prepares the directory for new packs.
     pub(super) fn take_over(&self) -> io::Result<()> {
         let handle = &self.directory.handle;
-        if self.directory.has_outdated_packs()? {
+        // Release 0.4 has written last, and has used the numbers of any packs again.
+        if handle.has(CONDITION_CHECK)? {
             handle.remove_all(PACKS)?;
             handle.sync()?;
             handle.remove_file(CONDITION_CHECK)?;
