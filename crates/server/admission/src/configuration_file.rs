@@ -246,8 +246,8 @@ impl PluginSettings<'_> {
         document: &Parsed,
         members: &mut Map,
     ) -> Result<(), SettingsError> {
-        if !document.duplicates.is_empty() {
-            return Err(SettingsError::NoEffect(document.duplicates.clone()));
+        if !document.overwritten.is_empty() {
+            return Err(SettingsError::NoEffect(document.overwritten.clone()));
         }
         let Some(fields) = document.value.as_map() else {
             return Err(SettingsError::no_effect(format!("a document is no object with the field {key}")));

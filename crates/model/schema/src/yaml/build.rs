@@ -8,7 +8,7 @@ use super::tree::{Node, NodeId, NodeKind, Tree};
 use super::{Parsed, YamlError, go_syntax};
 use pintle_meta::value::{DEPTH_MAX, List, Map, float_text};
 use pintle_meta::{Str, Value};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::iter::Rev;
 use std::slice::{Chunks, Iter};
 
@@ -28,7 +28,7 @@ pub(super) fn build(tree: &Tree<'_>) -> Result<Parsed, YamlError> {
 
     match builder.bad_key.or(builder.bad_number) {
         Some(text) => Err(YamlError::json(text)),
-        None => Ok(Parsed { value, duplicates: builder.duplicates }),
+        None => Ok(Parsed { value, duplicates: builder.duplicates, overwritten: builder.overwritten }),
     }
 }
 
@@ -40,6 +40,7 @@ struct Builder<'t> {
     targets: Vec<Target>,
     budget: Budget,
     duplicates: Vec<String>,
+    overwritten: Vec<String>,
     /// First key that JSON does not support. kube-apiserver reports it only after reading the whole document.
     bad_key: Option<String>,
     bad_number: Option<String>,
@@ -143,7 +144,7 @@ impl<'t> Builder<'t> {
             }
             Some(Frame::Map { children, merge, half: Half::Value(key, id) }) => {
                 let value = self.value(finished);
-                self.set(key, value, self.nodes[id].line);
+                self.set(key, value, merge, self.nodes[id].line);
                 self.frames.push(Frame::Map { children, merge, half: Half::None });
                 Ok(None)
             }
@@ -238,12 +239,18 @@ impl<'t> Builder<'t> {
         self.frames.push(Frame::Map { children: children.chunks(2), merge, half: Half::None });
     }
 
-    fn set(&mut self, key: Plain, value: Value, line: usize) {
+    fn set(&mut self, key: Plain, value: Value, is_merged: bool, line: usize) {
         let target = self.targets.last_mut().expect("a map is being filled");
-        if let Some(key) = target.set(key, value)
-            && self.duplicates.len() < DUPLICATES_MAX
-        {
-            self.duplicates.push(format!("line {}: key {key} already set in map", line + 1));
+        let (index, duplicate) = target.set(key, value);
+        let was_merged = if is_merged { !target.merged.insert(index) } else { target.merged.remove(&index) };
+
+        let Some(key) = duplicate else { return };
+        let text = format!("line {}: key {key} already set in map", line + 1);
+        if !was_merged && self.overwritten.len() < DUPLICATES_MAX {
+            self.overwritten.push(text.clone());
+        }
+        if self.duplicates.len() < DUPLICATES_MAX {
+            self.duplicates.push(text);
         }
     }
 
@@ -368,16 +375,18 @@ struct Target {
     entries: Vec<(Plain, Value)>,
     /// Index of each key; empty while there are few.
     indexes: HashMap<Identity, usize>,
+    /// Indexes of the entries whose value comes from a merge.
+    merged: BTreeSet<usize>,
 }
 
 impl Target {
-    /// Sets `key`. If it is a duplicate, returns it as Go prints it.
-    fn set(&mut self, key: Plain, value: Value) -> Option<String> {
+    /// Sets `key`. Returns its index and, if it is a duplicate, the key as Go prints it.
+    fn set(&mut self, key: Plain, value: Value) -> (usize, Option<String>) {
         // NaN is never equal to itself, so Go's map takes it each time.
         if let Some(identity) = identity(&key) {
             if let Some(index) = self.find(&identity) {
                 self.entries[index].1 = value;
-                return Some(go_syntax::plain(&key));
+                return (index, Some(go_syntax::plain(&key)));
             }
             if self.entries.len() >= HASHED_MIN {
                 self.indexes.insert(identity, self.entries.len());
@@ -389,7 +398,7 @@ impl Target {
             let entries = self.entries.iter().enumerate();
             self.indexes = entries.filter_map(|(index, (key, _))| Some((identity(key)?, index))).collect();
         }
-        None
+        (self.entries.len() - 1, None)
     }
 
     fn find(&self, key: &Identity) -> Option<usize> {

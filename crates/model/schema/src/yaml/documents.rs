@@ -69,7 +69,8 @@ fn json_object(bytes: &[u8]) -> Option<Parsed> {
 
     check_depth(bytes).ok()?;
     let value = parse(bytes).ok()?;
-    Some(Parsed { value: sorted(&value).unwrap_or(value), duplicates: strict_errors(bytes, Shape::Members) })
+    let duplicates = strict_errors(bytes, Shape::Members);
+    Some(Parsed { value: sorted(&value).unwrap_or(value), overwritten: duplicates.clone(), duplicates })
 }
 
 /// Parses the first document that is not empty.

@@ -37,6 +37,8 @@ pub struct Parsed {
     /// Errors of strict decoding, such as `line 4: key "a" already set in map`, in the order of the document; at most
     /// 1,000.
     pub duplicates: Vec<String>,
+    /// The duplicates that make an earlier value useless. Those that replace the value of a merge key (`<<`) don't.
+    pub overwritten: Vec<String>,
 }
 
 /// Parses the first document of `bytes`. An empty body is null. Of duplicate keys the last one counts.
@@ -45,7 +47,7 @@ pub struct Parsed {
 /// [`YamlError`] in kube-apiserver's words.
 pub fn parse(bytes: &[u8]) -> Result<Parsed, YamlError> {
     match flow_json::read(bytes) {
-        Some(value) => Ok(Parsed { value, duplicates: Vec::new() }),
+        Some(value) => Ok(Parsed { value, ..Parsed::default() }),
         None => parse_in_stages(bytes),
     }
 }

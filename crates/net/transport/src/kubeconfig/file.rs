@@ -128,7 +128,7 @@ impl File {
             yaml::first_document(text).map_err(|error| SettingError::Yaml(error.without_content()))?;
         let document = first.parsed.value;
 
-        ignored.extend(first.parsed.duplicates.into_iter().map(without_malformed_key));
+        ignored.extend(first.parsed.overwritten.into_iter().map(without_malformed_key));
         ignored.extend(first.warning);
         ignored.extend(unknown_fields(&document, "", &FILE_FIELDS));
         if document.as_map().is_none() {

@@ -62,7 +62,7 @@ fn parse(
     }
 
     let parsed = first.parsed;
-    if let Some(duplicate) = parsed.duplicates.first() {
+    if let Some(duplicate) = parsed.overwritten.first() {
         return Err(usage(format!("{file}: {duplicate}")));
     }
     let entries = match &parsed.value {

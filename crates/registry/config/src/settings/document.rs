@@ -63,8 +63,8 @@ impl ConfigurationKind {
         };
 
         let mut decoded = decode::value(parsed.value, ty).map_err(|error| error.to_string())?;
-        if !parsed.duplicates.is_empty() {
-            let duplicates = parsed.duplicates.join("\n  ");
+        if !parsed.overwritten.is_empty() {
+            let duplicates = parsed.overwritten.join("\n  ");
             decoded.strict.insert(0, format!("yaml: unmarshal errors:\n  {duplicates}"));
         }
         Ok(decoded)

@@ -57,7 +57,7 @@ impl Policy {
         check_type(&parsed.value)?;
         let decoded = decode::value(parsed.value, &schema::POLICY).map_err(undecodable)?;
 
-        let fields = [parsed.duplicates, decoded.strict].concat();
+        let fields = [parsed.overwritten, decoded.strict].concat();
         if !fields.is_empty() {
             return Err(Problem::Fields(fields));
         }
@@ -161,6 +161,12 @@ mod tests {
             ..User::default()
         });
         policy.evaluate(user.as_ref(), &info).is_some()
+    }
+
+    #[test]
+    fn rule_may_replace_a_field_of_a_merged_one() {
+        let rules = "rules:\n- &first {level: Metadata, verbs: [get]}\n- {<<: *first, verbs: [list]}";
+        assert_eq!(parse(rules).unwrap().rules.len(), 2);
     }
 
     #[test]

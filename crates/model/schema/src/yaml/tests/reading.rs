@@ -114,6 +114,20 @@ fn detects_encoding_by_byte_order_mark() {
 }
 
 #[test]
+fn value_of_a_merge_may_be_replaced() {
+    let overwritten = |map: &str| {
+        let text = format!("x: &x {{c: 1}}\nz: &z {{c: 3}}\nm: {{{map}}}");
+        parse(text.as_bytes()).unwrap().overwritten.len()
+    };
+
+    assert_eq!(overwritten("<<: *x, c: 2"), 0);
+    assert_eq!(overwritten("<<: [*x, *z]"), 0);
+    assert_eq!(overwritten("<<: *x, c: 2, c: 4"), 1);
+    // As in go-yaml, a merge replaces the keys that stand before it.
+    assert_eq!(overwritten("c: 2, <<: *x"), 1);
+}
+
+#[test]
 fn reports_line_of_duplicate_keys() {
     let duplicates = |text: &str| parse(text.as_bytes()).unwrap().duplicates;
 
