@@ -2,7 +2,7 @@
 
 use crate::support::{json_output, start_members};
 use pintle_tests::Directory;
-use pintle_tests::member::{Plan, ctl};
+use pintle_tests::member::{Plan, ctl, start_single};
 
 /// ID of the member at this index, in hexadecimal.
 async fn id(plan: &Plan, index: usize) -> String {
@@ -108,6 +108,19 @@ async fn status_of_the_cluster_needs_no_quorum() {
 
     let status = ctl(&["--endpoints", survivor, "endpoint", "status"]).await.assert_success();
     assert!(status.contains("etcdserver: no leader"), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_without_a_leader_is_passed_over() {
+    let (lonely_directory, directory) = (Directory::new(), Directory::new());
+    let lonely = Plan::new(2, "lonely");
+    let mut members = start_members(&lonely, &lonely_directory).await;
+    members.truncate(1);
+    let (healthy, _member) = start_single(&directory).await;
+
+    let endpoints = format!("{},{}", lonely.clients[0], healthy.clients[0]);
+    ctl(&["--endpoints", &endpoints, "put", "key", "value"]).await.assert_success();
+    assert_eq!(healthy.ctl("get key").await.assert_success(), "key\nvalue\n");
 }
 
 #[tokio::test]

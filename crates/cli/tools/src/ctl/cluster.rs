@@ -202,13 +202,19 @@ impl Cluster {
         Ok(Targets { addresses, unstarted })
     }
 
-    /// Connects to the first endpoint that accepts a connection.
+    /// Connects to the first member that serves or, if none does, to the first that accepts a connection.
     pub(super) async fn connect_any(&self) -> Result<Connection, Failure> {
         let mut lines = Vec::new();
         let mut errors = Vec::new();
+        let mut first = None;
         for address in &self.addresses {
             match self.connect(address).await {
-                Ok(connection) => return Ok(connection),
+                Ok(mut connection) => {
+                    if self.addresses.len() == 1 || connection.serves().await {
+                        return Ok(connection);
+                    }
+                    first.get_or_insert(connection);
+                }
                 // Every member would respond in the same way.
                 Err(error @ RequestError::WrongPassword) => {
                     return Err(failed(with_advice(&format!("{address}: {error}"), &[error])));
@@ -220,7 +226,7 @@ impl Cluster {
             }
         }
 
-        Err(failed(with_advice(&lines.join("\n"), &errors)))
+        first.ok_or_else(|| failed(with_advice(&lines.join("\n"), &errors)))
     }
 
     /// Connects to the member with the highest revision, which needs no quorum; to any if none reports its status.
@@ -359,6 +365,11 @@ impl Connection {
             Some(header) => Ok(header.revision),
             None => Err(RequestError::Response("the response has no header".to_owned())),
         }
+    }
+
+    /// Whether the member takes a linearizable read as far as the check of the user's rights.
+    async fn serves(&mut self) -> bool {
+        matches!(self.current_revision().await, Ok(_) | Err(RequestError::Denied | RequestError::NoUser))
     }
 
     /// Members of the cluster.
