@@ -109,8 +109,15 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
     let repeat = ["--set=backup.restore.file=b.db"];
     upgrade(&server, &repeat).await.assert_failure("backup.restore.count: set it to 3");
 
+    // Only Helm writes the count, or its next apply would conflict.
+    let lower = "--set=backup.restore.count=0";
+    let cancel = "--set=storage.extraArgs.cancel-restore=/var/lib/pintle/data-2";
+    upgrade(&server, &[lower]).await.assert_failure(cancel.trim_start_matches("--set="));
+    upgrade(&server, &[lower, cancel]).await.assert_success();
+    upgrade(&server, &["--set=backup.restore.file=b.db,backup.restore.count=3"]).await.assert_success();
+
     run(&server, &["uninstall", "pintle"]).await.assert_success();
-    run(&server, &install).await.assert_failure("backup.restore.count: set it to 2");
+    run(&server, &install).await.assert_failure("backup.restore.count: set it to 3");
     server.stop().await;
 }
 

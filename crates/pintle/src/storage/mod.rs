@@ -445,7 +445,8 @@ fn start_failure(args: &StorageArgs, error: StartError) -> Failure {
         StartError::NoResponse(_) if args.is_too_late_to_found() => Failure::with_help(
             format!("the data directory is empty, and {error}"),
             "if the cluster has had data, mount its volumes or restore a backup. To found a new, empty cluster, set \
-             --new-cluster-until to a time in the near future; the Helm chart has the value newClusterUntil for that",
+             --new-cluster-until to a time in the near future; with the Helm chart, set the value newClusterUntil in \
+             `helm upgrade --no-hooks`",
         ),
         error if error.is_permanent() => permanent(error),
         error => failed(error),

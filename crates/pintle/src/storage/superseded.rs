@@ -13,6 +13,8 @@ use std::path::{Path, PathBuf};
 
 /// File in the superseded directory, with the absolute path of its successor.
 const MARK: &str = "superseded";
+/// Every release opens this file for writing first. As a directory, it also stops a rollback to one that knows no mark.
+const LOCK: &str = "lock";
 const HELP: &str = "check the disk and the permissions, or delete the superseded directory";
 
 /// Rejects a marked directory.
@@ -50,8 +52,13 @@ pub(super) fn mark(earlier: &[PathBuf], current: &Path) -> Result<(), Failure> {
 
         if successor(directory)?.as_ref() != Some(&current) {
             write_atomically(&directory.join(MARK), current.as_os_str().as_bytes())?;
-            sync(directory)?;
         }
+        let lock = directory.join(LOCK);
+        if !lock.is_dir() {
+            let replaced = unless_missing(fs::remove_file(&lock)).and_then(|()| fs::create_dir(&lock));
+            replaced.map_err(|error| Failure::file(&lock, &error, HELP))?;
+        }
+        sync(directory)?;
     }
     Ok(())
 }
@@ -67,8 +74,14 @@ pub(super) fn cancel_restore(directory: &Path, restored: &Path) -> Result<(), Fa
 
     // In this order, a crash never leaves both directories usable.
     mark(&[restored.to_owned()], directory)?;
-    fs::remove_file(directory.join(MARK)).map_err(|error| Failure::file(directory, &error, HELP))?;
+    unless_missing(fs::remove_dir(directory.join(LOCK)))
+        .and_then(|()| fs::remove_file(directory.join(MARK)))
+        .map_err(|error| Failure::file(directory, &error, HELP))?;
     sync(directory)
+}
+
+fn unless_missing(removed: io::Result<()>) -> io::Result<()> {
+    removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 fn successor(directory: &Path) -> Result<Option<PathBuf>, Failure> {
@@ -106,7 +119,13 @@ mod tests {
         let all = ["data", "missing", "data-1", "data-2"].map(|name| volume.path().join(name));
         let [old, missing, first, second] = &all;
         [old, first, second].into_iter().for_each(|directory| fs::create_dir(directory).unwrap());
-        let accepted = || [old, first, second].map(|directory| reject(directory).is_ok());
+        let accepted = || {
+            [old, first, second].map(|directory| {
+                let by_earlier_releases = File::create(directory.join(LOCK)).is_ok();
+                assert_eq!(reject(directory).is_ok(), by_earlier_releases);
+                by_earlier_releases
+            })
+        };
 
         mark(&all[..2], first).unwrap();
         assert_eq!(accepted(), [false, true, true]);

@@ -1,8 +1,9 @@
 {{- $name := printf "%s-restores" (include "pintle.fullname" .) }}
 {{- $count := ((.Values.backup).restore).count | int }}
 {{- $installed := ((lookup "v1" "ConfigMap" .Release.Namespace $name).data).count | int }}
-{{- if lt $count $installed }}
-{{- fail (printf "backup.restore.count: set it to %d, because the members refuse their data from before that restore; to cancel it, first lower the count in the ConfigMap %s (docs/install/helm.md#cancel-a-restore)" $installed $name) }}
+{{- $restored := printf "/var/lib/pintle/data-%d" $installed }}
+{{- if and (lt $count $installed) (ne (get (.Values.storage.extraArgs | default dict) "cancel-restore") $restored) }}
+{{- fail (printf "backup.restore.count: set it to %d, because the members refuse their data from before that restore; to cancel it, set storage.extraArgs.cancel-restore=%s (docs/install/helm.md#cancel-a-restore)" $installed $restored) }}
 {{- end }}
 
 {{- $members := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pintle.storage.name" (list . "storage")) }}
@@ -22,7 +23,7 @@
 {{- end }}
 {{- end }}
 
-{{- if $count }}
+{{- if or $count $installed }}
 # Remembers which directory of the volumes has the current data. Like them, it is kept after `helm uninstall`.
 apiVersion: v1
 kind: ConfigMap
