@@ -48,7 +48,7 @@ async fn new_cluster_is_refused_until_the_data_is_back_or_restored() {
     let restored = directory.path().join("restored");
     let flags = format!("--name={} --initial-advertise-peer-urls={}", Plan::name(0), plan.peers[0]);
     let restore = format!("snapshot restore {backup} --data-dir={} {flags}", restored.display());
-    plan.ctl(&format!("{restore} --initial-cluster-token={}", plan.token())).await.assert_success();
+    plan.ctl(&format!("{restore} --initial-cluster-token=restored")).await.assert_success();
     let _member = plan.start(0, &restored);
     server.until_logged("listening address=", 3).await;
     server.until(&format!("{CONFIG_MAPS}/of-the-new-cluster"), 200).await;

@@ -35,7 +35,7 @@ async fn each_reads_what_the_other_wrote() {
 
     let _etcd = plane.start_storage(Stock).await;
     let mut stock = plane.start_apiserver(Stock, &[&config.flag()]).await;
-    let mut pintle = plane.start_apiserver(Pintle, &[&config.flag()]).await;
+    let mut pintle = plane.start_apiserver(Pintle, &[&config.flag(), "--emulated-version=1.36"]).await;
 
     objects_are_read_as_written(&mut stock, &mut pintle, "stock").await;
     objects_are_read_as_written(&mut pintle, &mut stock, "pintle").await;

@@ -55,7 +55,7 @@ async fn kube_apiserver_runs_on_storage() {
     let _storage = checks::server_outlives_storage(&plane, &mut stock, storage, Pintle).await;
 
     stock.ok("POST", CRDS, CRD).await;
-    let mut pintle = plane.start_apiserver(Pintle, &[]).await;
+    let mut pintle = plane.start_apiserver(Pintle, &["--emulated-version=1.36"]).await;
     stock.until(WIDGETS, exists).await;
     pintle.until(WIDGETS, exists).await;
 
