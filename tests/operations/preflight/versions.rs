@@ -44,6 +44,27 @@ async fn move_needs_the_setting_for_the_version_of_the_cluster() {
 }
 
 #[tokio::test]
+async fn server_without_a_setting_has_the_recorded_version() {
+    if !Etcd::is_installed() {
+        return;
+    }
+
+    let installation = Installation::start().await;
+    let flags = installation.etcd_flags();
+    let flags = Vec::from_iter(flags.iter().map(String::as_str).chain(["--emulated-version=1.35"]));
+    let _cluster = Cluster::start_with(&flags).await;
+
+    installation.write_manifest(&[], &json!({"image": "kube-apiserver:v1.35.1"}));
+    let text = installation.run(&[MANIFEST, "--allow-warnings"]).await.assert_success();
+    assert!(text.contains("Checked as Kubernetes 1.35."), "{text}");
+
+    installation.write_manifest(&[], &json!({"image": "kube-apiserver:v1.36.1"}));
+    let ended = installation.run(&[MANIFEST, "--allow-warnings"]).await;
+    ended.assert_failure("the move is not safe");
+    assert!(ended.stdout.contains("is 1.36, but Pintle would be 1.35"), "{ended:#?}");
+}
+
+#[tokio::test]
 async fn way_back_lists_the_objects_flags_and_requests_that_the_older_version_lacks() {
     if !Etcd::is_installed() {
         return;

@@ -35,7 +35,7 @@ pub(crate) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> EffectiveVe
 }
 
 /// Whether the flag or the variable names a version.
-pub(super) fn is_set(flags: &FlagValues) -> bool {
+pub(crate) fn is_set(flags: &FlagValues) -> bool {
     flags.version_variable.is_some() || !flags.list("emulated-version").is_empty()
 }
 

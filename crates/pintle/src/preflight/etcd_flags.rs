@@ -77,6 +77,18 @@ mod tests {
     }
 
     #[test]
+    fn member_is_recognized_under_each_of_its_names() {
+        for program in ["etcd", "/usr/bin/etcd", "pintle storage", "/usr/bin/pintle storage"] {
+            let line = format!("{program} --listen-client-urls=http://0.0.0.0:2379");
+            let command =
+                ContainerCommand::of_command_line(&Vec::from_iter(line.split(' ').map(String::from)));
+            let mut report = Report::default();
+            check(&command, &mut report);
+            assert!(report.findings[0].help.contains("--allow-open-storage"), "{program}: {report:?}");
+        }
+    }
+
+    #[test]
     fn open_peer_url_would_stop_a_member_with_users_in_any_order_of_the_manifests() {
         let command =
             ContainerCommand::of_command_line(&["--listen-peer-urls=http://localhost:2380".to_owned()]);

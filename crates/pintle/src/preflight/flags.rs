@@ -22,10 +22,15 @@ impl Flags {
         Flags { words: well_formed(arguments, report), version_variable: None }
     }
 
-    /// Version that Pintle would be.
+    /// Version that Pintle would be on storage without a record.
     pub(super) fn version(&self) -> KubernetesVersion {
         // `check` reports the errors.
         kubernetes_version::read(&self.values(), &mut options::OptionErrors::default()).emulation
+    }
+
+    /// Version that Pintle would be on storage with this record.
+    pub(super) fn version_on(&self, recorded: Option<KubernetesVersion>) -> KubernetesVersion {
+        recorded.filter(|_| !kubernetes_version::is_set(&self.values())).unwrap_or_else(|| self.version())
     }
 
     /// Version that kube-apiserver would emulate.

@@ -36,6 +36,7 @@ use pintle_sources::Sources;
 use report::{Area, Report};
 use running::RunningServer;
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// After the help text.
@@ -50,6 +51,7 @@ Examples:
       --snapshot etcd.db
   pintle preflight --kubernetes-version 1.36 -- kube-apiserver \\
       --etcd-servers=https://10.0.0.1:2379 --etcd-cafile=ca.crt ...
+  pintle preflight -- pintle storage --listen-client-urls=http://10.0.0.1:2379 ...
   pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml \\
       --to-version 1.36 --kubeconfig /etc/kubernetes/admin.conf";
 
@@ -84,7 +86,7 @@ pub(crate) struct PreflightArgs {
     /// Output format
     #[arg(long, short, value_name = "FORMAT", value_enum, default_value_t = Format::Text)]
     output: Format,
-    /// Command line of kube-apiserver, instead of its manifest
+    /// Command line of kube-apiserver, etcd, `pintle apiserver` or `pintle storage`, instead of its manifest
     #[arg(last = true, value_name = "FLAG")]
     command: Vec<String>,
 }
@@ -129,18 +131,22 @@ pub(crate) fn errors_of_start(flags: &[String]) -> Result<Vec<String>, Failure> 
     Ok(errors.map(|finding| finding.message).collect())
 }
 
-/// Commands in the arguments, of which exactly one is that of an API server.
+/// Commands in the arguments, of which at most one is that of an API server.
 fn commands(args: &PreflightArgs) -> Result<Vec<ContainerCommand>, Failure> {
     let mut commands = Vec::new();
     for path in &args.manifests {
         commands.extend(manifest::read(path)?);
     }
     if !args.command.is_empty() {
-        commands.push(ContainerCommand::of_command_line(&args.command));
+        let mut command = ContainerCommand::of_command_line(&args.command);
+        let as_text =
+            |(name, value): (OsString, OsString)| name.into_string().ok().zip(value.into_string().ok());
+        command.environment = std::env::vars_os().filter_map(as_text).collect();
+        commands.push(command);
     }
 
     let apiservers = commands.iter().filter(|command| command.component == Component::Apiserver).count();
-    if apiservers != 1 {
+    if apiservers > 1 || (apiservers == 0 && args.to_version.is_some()) {
         return Err(Failure::Usage(format!(
             "expected one command of kube-apiserver, but found {apiservers}\n\
              help: pass either its manifest, or its flags after `--`"
@@ -161,6 +167,10 @@ fn check(commands: &[ContainerCommand], args: &PreflightArgs) -> Result<Report, 
         }
     }
 
+    if commands.iter().all(|command| command.component == Component::Etcd) {
+        let message = "only the flags of storage were checked, as for storage without users";
+        report.note(Area::Values, message, "pass the manifest or the command of an API server too");
+    }
     if !covers_etcd && !is_change {
         report.note(Area::Flags, "the flags of etcd were not checked", "pass its static Pod manifest too");
     }
@@ -189,22 +199,38 @@ fn check_apiserver(
         flags.version_variable = command.version_variable(Some(manifest::read_patch(patch)?));
     }
     let old_version = args.to_version.and_then(|target| skew::check_change(&found, target, report));
-    let version = args.to_version.unwrap_or_else(|| skew::check_move(&found, flags.version(), report));
+    let version = args.to_version.or_else(|| skew::of_move(&found)).unwrap_or_else(|| flags.version());
     report.version = Some(version);
 
+    check_as(version, old_version, &flags, &running, &args.snapshots, report)?;
+    if !report.is_change {
+        skew::check_move(&found, flags.version_on(report.recorded_version), report);
+    }
+    Ok(())
+}
+
+/// Checks the flags, files and stored values as a server of `version` would read them.
+fn check_as(
+    version: KubernetesVersion,
+    old_version: Option<KubernetesVersion>,
+    flags: &Flags,
+    running: &[RunningServer],
+    snapshots: &[PathBuf],
+    report: &mut Report,
+) -> Result<(), Failure> {
     let Some(options) = flags.with_version(version).check(report) else {
         report.not_checked("files and stored values");
         return Ok(());
     };
     let change =
-        old_version.and_then(|old| check_requests(&flags.with_version(old), &options, &running, report));
+        old_version.and_then(|old| check_requests(&flags.with_version(old), &options, running, report));
     let storage = options.storage.clone();
 
     let Some(config) = dry_run::check(options, report)? else {
         report.not_checked("stored values");
         return Ok(());
     };
-    values::check(&config, change, &storage, &args.snapshots, report)
+    values::check(&config, change, &storage, snapshots, report)
 }
 
 /// Version of the server that the manifest starts today, if the tag of its image tells it.

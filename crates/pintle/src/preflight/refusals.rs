@@ -18,10 +18,7 @@ pub(super) fn check(
     report: &mut Report,
 ) -> Result<(), String> {
     check_places(sources, storage, report)?;
-    if !config.membership.has_version_setting {
-        check_version(sources, config, storage, report)?;
-    }
-    Ok(())
+    check_version(sources, config, storage, report)
 }
 
 fn check_places(
@@ -35,7 +32,7 @@ fn check_places(
     for (resource, prefix) in place_keys::checked_resources() {
         let named = serving(sources, storage, prefix);
         let key = place_keys::record(&storage.prefix, prefix);
-        let record = records.iter().find(|(other, _)| other == key.as_bytes()).map(|(_, value)| &value[..]);
+        let record = value_at(&records, &key);
         if record.is_none() && std::ptr::eq(named, main) {
             continue;
         }
@@ -44,8 +41,13 @@ fn check_places(
         let has_objects = named.source.count(&objects)? > 0;
         let is_moving = named.source.count(&KeyRange::key(place_keys::moving(&storage.prefix, prefix)))? > 0;
         let marks = values_below(named, &place_keys::mark(&storage.prefix))?;
+        let own_records = values_below(named, &key)?;
 
-        let hidden = match RecordedPlace::of(record, marks.first().map(|(_, mark)| &mark[..])) {
+        let hidden = match RecordedPlace::of(
+            value_at(&own_records, &key),
+            record,
+            marks.first().map(|(_, mark)| &mark[..]),
+        ) {
             RecordedPlace::Same => continue,
             _ if has_objects && is_moving => HiddenObjects::Moving(resource),
             _ if has_objects => continue,
@@ -65,17 +67,15 @@ fn check_version(
     report: &mut Report,
 ) -> Result<(), String> {
     if let Some((_, record)) = values_below(&sources[0], &version_record(&storage.prefix))?.first() {
-        let checked = config.feature_gates.version();
-        match KubernetesVersion::parse(String::from_utf8_lossy(record).trim()) {
-            Some(recorded) if recorded == checked => {}
-            recorded => {
-                let recorded =
-                    recorded.map_or("an unknown version".to_owned(), |version| version.to_string());
-                let message =
-                    format!("storage records {recorded}, so Pintle would not be {checked} without a setting");
-                report.error(Area::Version, message, "set --emulated-version");
-            }
+        report.recorded_version =
+            KubernetesVersion::parse_served(String::from_utf8_lossy(record).trim()).ok();
+        if report.recorded_version.is_none() && !config.membership.has_version_setting {
+            let message = "storage records a Kubernetes version that this release can't serve";
+            report.error(Area::Version, message, "use a later release, or set --emulated-version");
         }
+        return Ok(());
+    }
+    if config.membership.has_version_setting {
         return Ok(());
     }
 
@@ -101,6 +101,10 @@ fn serving<'a>(sources: &'a [NamedSource], storage: &StorageOptions, prefix: &st
 
 /// A key, and its value.
 type Stored = (Vec<u8>, Vec<u8>);
+
+fn value_at<'a>(stored: &'a [Stored], key: &str) -> Option<&'a [u8]> {
+    stored.iter().find(|(other, _)| other == key.as_bytes()).map(|(_, value)| &value[..])
+}
 
 fn values_below(named: &NamedSource, prefix: &str) -> Result<Vec<Stored>, String> {
     let mut found = Vec::new();

@@ -60,6 +60,8 @@ pub(super) struct Report {
     pub(super) is_change: bool,
     /// Version of the server with which flags, files and values were checked.
     pub(super) version: Option<KubernetesVersion>,
+    /// Version that storage records, and that a server without a setting has.
+    pub(super) recorded_version: Option<KubernetesVersion>,
     /// Whether the storage is known to have authentication enabled.
     pub(super) has_users: bool,
     /// Findings that count once that is known.

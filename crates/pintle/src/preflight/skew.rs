@@ -24,17 +24,18 @@ pub(super) fn parse_flag(text: &str) -> Result<KubernetesVersion, &'static str> 
     minor_version(text).ok_or("expected a version such as 1.36 or v1.36.2")
 }
 
-/// Compares the versions of the API servers with the one that Pintle would be. Returns the version for all further
-/// checks: that of the cluster, if Pintle can be it.
+/// The version with which a move is checked: that of the cluster, as far as Pintle can be it.
+pub(super) fn of_move(found: &BTreeSet<KubernetesVersion>) -> Option<KubernetesVersion> {
+    found.first().map(|cluster| (*cluster).clamp(KubernetesVersion::OLDEST, KubernetesVersion::NEWEST))
+}
+
+/// Compares the versions of the API servers with the one that Pintle would be.
 pub(super) fn check_move(
     found: &BTreeSet<KubernetesVersion>,
     selected: KubernetesVersion,
     report: &mut Report,
-) -> KubernetesVersion {
-    let Some(&cluster) = found.first() else {
-        report_unknown(report);
-        return selected;
-    };
+) {
+    let Some(&cluster) = found.first() else { return report_unknown(report) };
     if found.len() > 1 {
         let help = "finish the cluster's upgrade first, or correct --kubernetes-version";
         report.error(Area::Version, format!("the API servers are {}", list(found)), help);
@@ -43,18 +44,12 @@ pub(super) fn check_move(
     let message = format!("the cluster is {cluster}, but Pintle would be {selected}");
     if cluster < KubernetesVersion::OLDEST {
         report.error(Area::Version, message, &format!("upgrade it to {} first", KubernetesVersion::OLDEST));
-        return KubernetesVersion::OLDEST;
-    }
-    if cluster > KubernetesVersion::NEWEST {
+    } else if cluster > KubernetesVersion::NEWEST {
         report.error(Area::Version, message, "the move would be a downgrade; use a newer Pintle");
-        return KubernetesVersion::NEWEST;
-    }
-
-    if cluster != selected {
+    } else if cluster != selected {
         let help = format!("{}. Pass the patch with --patch", setting(cluster));
         report.error(Area::Version, message, &help);
     }
-    cluster
 }
 
 /// Checks that no API server is more than one version from `target`. Returns the version from which they change.

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! main cluster    pintle-places/PREFIX        record: the mark of the other cluster, once that has had an object
+//! any cluster     pintle-places/PREFIX        record with the value `moved`: a move has taken the objects from this cluster
 //! other cluster   pintle-mark/cluster         mark: a UUID. URLs change, and two clusters can have the same ID
 //! any cluster     pintle-mark/moving/PREFIX   exists while a move has copied only a part of the objects to this cluster
 //! ```
@@ -13,6 +14,9 @@ use super::{OverriddenResource, SHORT_LIVED};
 pub const PLACES: &str = "pintle-places";
 /// Prefix of the keys by which a cluster describes itself.
 pub const MARK: &str = "pintle-mark";
+
+/// Value of the record that a move leaves in its source. It is the mark of no cluster.
+pub const MOVED: &str = "moved";
 
 /// Key of the record of the resource with this prefix.
 pub fn record(storage_prefix: &str, prefix: &str) -> String {
@@ -46,8 +50,10 @@ pub enum RecordedPlace {
 }
 
 impl RecordedPlace {
-    /// Compares the value of a record with the mark of the named cluster.
-    pub fn of(record: Option<&[u8]>, mark: Option<&[u8]>) -> RecordedPlace {
+    /// Compares the value of a record with the mark of the named cluster. The record of that cluster counts before that of the
+    /// main one, which knows nothing of a move between two others.
+    pub fn of(own: Option<&[u8]>, in_main: Option<&[u8]>, mark: Option<&[u8]>) -> RecordedPlace {
+        let record = own.or(in_main);
         match record {
             None => RecordedPlace::None,
             Some(_) if record == mark => RecordedPlace::Same,
@@ -74,7 +80,7 @@ pub enum HiddenObjects {
     #[error(
         "the objects of {resource} were in another storage cluster, and the cluster that the flags name has none; correct \
          --etcd-servers-overrides, restore that cluster, or stop the API servers and run `pintle ctl move-resources`. If \
-         the objects are gone for good, run `pintle ctl del {record}` on the main cluster"
+         the objects are gone for good, run `pintle ctl del {record}` on each storage cluster"
     )]
     Elsewhere {
         /// The resource, as an entry names it.

@@ -22,7 +22,7 @@ pub(super) fn check(pod: &Value, container: &Value, component: Component, progra
     let name = component.name();
     let mut findings = Vec::new();
 
-    if without_directory(program) != name {
+    if ![name, "pintle"].contains(&without_directory(program)) {
         let help =
             format!("when you change the image, let the command begin with {name}, followed by its flags");
         findings.push(missing(Severity::Warning, "the container", program, &help));

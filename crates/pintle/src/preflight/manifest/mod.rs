@@ -46,8 +46,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<ContainerCommand>, Failure> {
     parse(&text, &|name| std::env::var(name).ok()).map_err(|reason| Failure::File {
         path: path.to_owned(),
         reason,
-        help: "pass the static Pod manifest of kube-apiserver or etcd, or the flags of kube-apiserver after `--`"
-            .to_owned(),
+        help: "pass the static Pod manifest of kube-apiserver or etcd, or its command after `--`".to_owned(),
     })
 }
 
@@ -101,25 +100,30 @@ impl Component {
         }
     }
 
-    /// Component whose program a word of a command names.
-    fn of_word(word: &str) -> Option<Component> {
-        if word.starts_with('-') || word.contains(char::is_whitespace) {
+    /// The component that these words begin with, and the words after its name.
+    fn started_by<Word: AsRef<str>>(words: &[Word]) -> Option<(Component, &[Word])> {
+        let (program, rest) = words.split_first()?;
+        let program = program.as_ref();
+        if program.starts_with('-') || program.contains(char::is_whitespace) {
             return None;
         }
-        let name = word.rsplit('/').next()?;
-        [Component::Apiserver, Component::Etcd].into_iter().find(|component| component.name() == name)
+
+        match (program.rsplit('/').next()?, rest.first().map(AsRef::as_ref)) {
+            ("kube-apiserver", _) => Some((Component::Apiserver, rest)),
+            ("etcd", _) => Some((Component::Etcd, rest)),
+            ("pintle", Some("apiserver")) => Some((Component::Apiserver, &rest[1..])),
+            ("pintle", Some("storage")) => Some((Component::Etcd, &rest[1..])),
+            _ => None,
+        }
     }
 }
 
 impl ContainerCommand {
-    /// Flags of kube-apiserver, which may follow the name of its program.
+    /// A command, or only the flags of kube-apiserver.
     pub(super) fn of_command_line(words: &[String]) -> ContainerCommand {
-        let arguments = match words {
-            [program, flags @ ..] if Component::of_word(program) == Some(Component::Apiserver) => flags,
-            flags => flags,
-        };
+        let (component, arguments) = Component::started_by(words).unwrap_or((Component::Apiserver, words));
         ContainerCommand {
-            component: Component::Apiserver,
+            component,
             arguments: arguments.to_vec(),
             environment: Vec::new(),
             findings: Vec::new(),
@@ -135,13 +139,13 @@ impl ContainerCommand {
     ) -> Result<Option<ContainerCommand>, String> {
         let words: Vec<&str> =
             container.texts_at(&["command"]).chain(container.texts_at(&["args"])).collect();
-        let found = words.iter().enumerate().find_map(|(at, word)| Some((at, Component::of_word(word)?)));
-        let Some((position, component)) = found else { return Ok(None) };
+        let found = (0..words.len()).find_map(|at| Component::started_by(&words[at..]));
+        let Some((component, flags)) = found else { return Ok(None) };
 
         let variables = Variables::of(container, outside);
         let mounts = Mounts::of(pod, container);
         let mut arguments = Vec::new();
-        for word in &words[position + 1..] {
+        for word in flags {
             arguments.push(mounts.on_node(&variables.expand(word)?));
         }
         let environment = variables.known().map(|(name, value)| (name.to_owned(), mounts.on_node(value)));

@@ -77,6 +77,19 @@ async fn move_to_the_main_cluster_deletes_the_record_of_a_resource_without_objec
 }
 
 #[tokio::test]
+async fn source_keeps_a_record_of_the_objects_until_they_are_back() {
+    let (main, second) = (Memory::new(), Memory::new());
+    put(&main, "/registry/deployments/n/a", "1").await;
+    let apps = [resource("apps/*").unwrap()];
+
+    for (source, target) in [(&main, &second), (&second, &main)] {
+        Transfer::new(source, target, "/registry/", &apps).run().await.unwrap();
+        assert_eq!(contents(source).await, ["/registry/pintle-places/deployments=moved"]);
+        assert_eq!(contents(target).await, ["/registry/deployments/n/a=1"]);
+    }
+}
+
+#[tokio::test]
 async fn events_keep_their_time_to_live() {
     let source = Memory::new();
     let target = Memory::new();

@@ -97,7 +97,7 @@ impl<'a> Transfer<'a> {
         self.switch_custom_resources(started.source).await?;
         self.delete_from_source(started.source).await?;
 
-        // If the target is the main cluster. API servers correct only the records of resources that still have objects.
+        // API servers correct only the records of resources that still have objects.
         self.write_for_built_in(|prefix| Op::delete(place_keys::record(self.storage_prefix, prefix))).await?;
         self.write_for_built_in(|prefix| Op::delete(place_keys::moving(self.storage_prefix, prefix))).await?;
         Ok(moved)
@@ -146,14 +146,21 @@ impl<'a> Transfer<'a> {
         Ok(())
     }
 
-    /// Deletes all objects, unless one was written after `started`.
+    /// Deletes all objects, unless one was written after `started`. Their record makes an API server with the old flags
+    /// refuse, where it would list nothing.
     async fn delete_from_source(&self, started: Revision) -> Result<(), MoveError> {
         // Only a group with many CRDs needs more than one transaction.
-        for ranges in self.ranges().chunks(OBJECTS_PER_TXN) {
+        for prefixes in Vec::from_iter(&self.prefixes).chunks(OBJECTS_PER_TXN) {
             let mut txn = Txn::new();
-            for range in ranges {
+            for prefix in prefixes {
+                let range = self.range(prefix);
+                let is_checked = place_keys::checked_resources().any(|(_, checked)| checked == *prefix);
+                if is_checked && count(self.source, &range).await.map_err(Source)? > 0 {
+                    let record = place_keys::record(self.storage_prefix, prefix);
+                    txn.success.push(Op::put(record, place_keys::MOVED));
+                }
                 txn.compares.push(Compare::not_written_after(range.clone(), started));
-                txn.success.push(Op::delete_range(range.clone()));
+                txn.success.push(Op::delete_range(range));
             }
 
             if !self.source.txn(txn).await.map_err(Source)?.succeeded {

@@ -10,10 +10,23 @@ use pintle_retry::{is_line_due, next_tick};
 use pintle_storage::{Compare, KeyRange, Op, RangeRequest, Revision, Txn};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of checks in a row that a running server needs. A server that restarts is missing for a moment.
-const AGREEING_CHECKS: u32 = 4;
+/// Time for which a server with another setting must have been gone. One that restarts is missing for a moment.
+const RESTART: Duration = Duration::from_secs(20);
+/// The same for a server without a setting. It needs the record when its machine is back.
+const REBOOT: Duration = Duration::from_hours(1);
+
+/// What a check has found.
+enum Found {
+    /// The record has the version of this server.
+    Current,
+    /// Another server delays a change by this time.
+    Delay(Duration),
+    /// All live servers have the setting, and this write records it.
+    Due(Txn),
+}
 
 /// Changes the record if this server is the last one to get the setting, as at the end of a rolling upgrade.
 pub(in crate::background) async fn update_at_start(server: &Server) {
@@ -29,61 +42,67 @@ pub(super) async fn run(server: Arc<Server>) {
         return;
     }
 
-    let mut agreeing = 0;
-    loop {
-        let checking = async {
+    let changing = async {
+        let mut not_before = Instant::now() + RESTART;
+        loop {
+            let delay = check(server, Instant::now() >= not_before).await;
+            not_before = not_before.max(Instant::now() + delay);
             next_tick(CHECK_INTERVAL).await;
-            check(server, agreeing + 1 >= AGREEING_CHECKS).await
-        };
-        let is_due = tokio::select! {
-            is_due = checking => is_due,
-            () = stopping(server) => return,
-        };
-        agreeing = if is_due { agreeing + 1 } else { 0 };
+        }
+    };
+    tokio::select! {
+        () = changing => {}
+        () = stopping(server) => {}
     }
 }
 
-/// Returns whether a change of the record is due, and makes it if `may_write`.
-async fn check(server: &Server, may_write: bool) -> bool {
+/// Makes a due change if `may_write`. Returns the time for which no later check may.
+async fn check(server: &Server, may_write: bool) -> Duration {
     let checking = async {
-        let Some(change) = due_change(server).await? else { return Ok(false) };
-        if may_write {
-            let response = server.storage.clusters.main().txn(change).await;
-            if response.map_err(|error| storage_status(&error))?.succeeded {
-                let version = server.config.feature_gates.version();
-                tracing::info!(%version, "all API servers are set to this Kubernetes version; storage now records it");
+        match find(server).await? {
+            Found::Current => return Ok(RESTART),
+            Found::Delay(delay) => return Ok(delay),
+            Found::Due(change) if may_write => {
+                let response = server.storage.clusters.main().txn(change).await;
+                if response.map_err(|error| storage_status(&error))?.succeeded {
+                    let version = server.config.feature_gates.version();
+                    tracing::info!(%version, "all API servers are set to this Kubernetes version; storage now records it");
+                }
             }
+            Found::Due(_) => {}
         }
-        Ok(true)
+        Ok(Duration::ZERO)
     };
 
     with_timeout(checking).await.unwrap_or_else(|status| {
         if is_line_due!(()) {
             tracing::warn!(%status, "update of the recorded Kubernetes version failed; retrying");
         }
-        false
+        RESTART
     })
 }
 
-/// The write that records the version of this server, if the record differs and all other servers have the same setting.
-async fn due_change(server: &Server) -> Result<Option<Txn>, Status> {
+async fn find(server: &Server) -> Result<Found, Status> {
     let key = version_record(&server.config.storage_prefix);
     let own = server.config.feature_gates.version().to_string();
     let found = server.storage.clusters.main().range(RangeRequest::new(KeyRange::key(key.clone()))).await;
     let record = found.map_err(|error| storage_status(&error))?.kvs.into_iter().next();
     if record.as_ref().is_some_and(|record| record.bytes().is_ok_and(|value| *value == own.as_bytes())) {
-        return Ok(None);
+        return Ok(Found::Current);
     }
 
     let peers = peers::read_objects(server).await?;
-    let have_setting = peers.values().all(|peer| peer_endpoint::version_setting_in(peer) == own);
+    let settings = Vec::from_iter(peers.values().map(peer_endpoint::version_setting_in));
+    if settings.iter().any(|setting| setting.is_empty()) {
+        return Ok(Found::Delay(REBOOT));
+    }
     // Before 1.36, kube-apiserver has only a key for the Service `kubernetes`.
-    if !have_setting || other_endpoints(server).await? > peers.len() {
-        return Ok(None);
+    if settings.iter().any(|setting| *setting != own) || other_endpoints(server).await? > peers.len() {
+        return Ok(Found::Delay(RESTART));
     }
 
     let revision = record.map_or(Revision::ZERO, |record| record.mod_revision);
-    Ok(Some(Txn::new().when(Compare::unchanged(key.clone(), revision)).then(Op::put(key, own))))
+    Ok(Found::Due(Txn::new().when(Compare::unchanged(key.clone(), revision)).then(Op::put(key, own))))
 }
 
 /// Number of other addresses that live servers advertise.

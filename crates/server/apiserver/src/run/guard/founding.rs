@@ -7,10 +7,8 @@ use super::{SeenData, read_key, refuse, value_of};
 use crate::inspect::decode_built_in;
 use pintle_handlers::{DataCheck, Server};
 use pintle_meta::Object;
-use pintle_retry::Backoff;
+use pintle_retry::{Backoff, next_tick};
 use pintle_storage::{ClusterIndex, KeyValue, Result, Revision, StorageClusters};
-use std::convert::Infallible;
-use std::future::pending;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -63,21 +61,30 @@ impl FirstObject {
     }
 }
 
-/// Takes note of the cluster as soon as it has its first object.
-pub(super) async fn remember(server: &Server, clusters: &StorageClusters, seen: &SeenData) -> Infallible {
+/// Takes note of the cluster as soon as it has its first object. Returns when somebody has deleted that object in storage.
+pub(super) async fn remember(server: &Server, clusters: &StorageClusters, seen: &SeenData) {
     server.storage.cache.wait_ready().await;
 
     let first = FirstObject::of(clusters);
     let mut backoff = FIRST_READS;
-    loop {
+    let created = loop {
         // Other loops report an outage, and an object that can't be read.
         if let Ok(Some(stored)) = first.read(server, clusters).await
             && let Some(founding) = first.founding(server, &stored).await
         {
             *seen.0.lock() = Some(founding);
-            return pending().await;
+            break stored.create_revision;
         }
         sleep(backoff.next_delay()).await;
+    };
+
+    loop {
+        next_tick(super::CHECK_INTERVAL).await;
+        if let Ok(found) = first.read(server, clusters).await
+            && found.is_none_or(|stored| stored.create_revision != created)
+        {
+            return;
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 //! ```text
 //! places     is each built-in resource in the cluster that the flags name?     at the start, and then at an interval
 //! version    which Kubernetes version does the data have?                      at the start
-//! founding   has replaced storage come back with data, or as a new cluster?    after a replacement
+//! founding   has replaced storage come back with data, or as a new cluster?    after a replacement, or a deletion of all keys
 //! ```
 //! The outcomes are the server's `DataChecks`, and `storage` makes all other code obey them. A refusal ends with a restart,
 //! so nothing survives that a controller has concluded from the wrong data.
@@ -68,7 +68,10 @@ impl Guard {
 
     async fn run(&self) -> Ending {
         let successor = tokio::select! {
-            ending = self.check_data() => return ending,
+            ending = self.check_data() => match ending {
+                Ending::Replaced(same) => same,
+                ending => return ending,
+            },
             successor = self.clusters.replaced() => successor,
         };
 
@@ -112,7 +115,7 @@ impl Guard {
         tokio::select! {
             biased;
             _ = watching => Ending::DataIsBack,
-            never = founding::remember(&self.server, &self.clusters, &self.seen) => match never {},
+            () = founding::remember(&self.server, &self.clusters, &self.seen) => Ending::Replaced(self.clusters.clone()),
         }
     }
 

@@ -12,7 +12,7 @@ use pintle_catalog::storage_keys::place_keys::{self, RecordedPlace};
 use pintle_retry::is_line_due;
 use pintle_sources::Sources;
 use pintle_storage::{
-    ClusterIndex, Compare, KeyRange, Op, RangeRequest, Result, Storage, StorageClusters, Txn,
+    ClusterIndex, Compare, KeyRange, KeyValue, Op, RangeRequest, Result, Storage, StorageClusters, Txn,
 };
 
 /// Checks the resources that the flags put into `cluster`.
@@ -33,18 +33,19 @@ pub(super) async fn check(
 
     let (main, named) = (&**clusters.main(), &**clusters.get(cluster));
     let all_records = KeyRange::prefix(place_keys::record(storage_prefix, ""));
-    let records = main.range(RangeRequest::new(all_records)).await?.kvs;
+    let records = main.range(RangeRequest::new(all_records.clone())).await?.kvs;
     if is_main && records.is_empty() {
         return Ok(None);
     }
+    let own_records =
+        if is_main { Vec::new() } else { named.range(RangeRequest::new(all_records)).await?.kvs };
     let mark = read_key(named, place_keys::mark(storage_prefix)).await?;
 
     let mut outdated = Vec::new();
     for (resource, prefix) in resources().collect::<Vec<_>>() {
         let key = place_keys::record(storage_prefix, prefix);
-        let record = records.iter().find(|record| record.key == key.as_bytes());
-        let recorded =
-            RecordedPlace::of(record.map(|kv| &value_of(kv)[..]), mark.as_ref().map(|kv| &value_of(kv)[..]));
+        let mark = mark.as_ref().map(|kv| &value_of(kv)[..]);
+        let recorded = RecordedPlace::of(value_at(&own_records, &key), value_at(&records, &key), mark);
         if recorded == RecordedPlace::Same || (is_main && recorded == RecordedPlace::None) {
             continue;
         }
@@ -73,6 +74,10 @@ pub(super) async fn check(
     Ok(None)
 }
 
+fn value_at<'a>(records: &'a [KeyValue], key: &str) -> Option<&'a [u8]> {
+    records.iter().find(|record| record.key == key.as_bytes()).map(|record| &value_of(record)[..])
+}
+
 async fn first_key(storage: &dyn Storage, range: &KeyRange) -> Result<Option<Bytes>> {
     let found = storage.range(RangeRequest::new(range.clone()).keys_only().limit(1)).await?;
     Ok(found.kvs.into_iter().next().map(|kv| kv.key))
@@ -89,13 +94,15 @@ async fn update_records(
         return Ok(());
     }
 
-    let success = if cluster == ClusterIndex::MAIN {
-        records.into_iter().map(Op::delete).collect()
-    } else {
-        let mark = read_or_create_mark(&**clusters.get(cluster), storage_prefix).await?;
-        records.into_iter().map(|record| Op::put(record, mark.clone())).collect()
-    };
-    clusters.main().txn(Txn { success, ..Txn::new() }).await?;
+    let named = &**clusters.get(cluster);
+    let success = records.iter().cloned().map(Op::delete).collect();
+    named.txn(Txn { success, ..Txn::new() }).await?;
+
+    if cluster != ClusterIndex::MAIN {
+        let mark = read_or_create_mark(named, storage_prefix).await?;
+        let success = records.into_iter().map(|record| Op::put(record, mark.clone())).collect();
+        clusters.main().txn(Txn { success, ..Txn::new() }).await?;
+    }
     Ok(())
 }
 

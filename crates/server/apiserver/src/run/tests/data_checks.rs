@@ -79,6 +79,45 @@ async fn dropped_entry_and_emptied_cluster_are_refused_once_the_resource_has_had
 }
 
 #[tokio::test(start_paused = true, flavor = "local")]
+async fn old_flags_are_refused_after_a_move_between_two_other_clusters() {
+    let cluster = Cluster::new();
+    let (second, third) = (Arc::new(Memory::new()), Arc::new(Memory::new()));
+    let first = cluster.spawn_with_override(&second, &["secrets"]);
+    first.until("/readyz", 200).await;
+    first.ok("POST", SECRETS, SECRET).await;
+    first.stop().await;
+
+    let secret = second.range(RangeRequest::new(KeyRange::key(SECRET_KEY))).await.unwrap().kvs.remove(0);
+    write(&*third, Op::put(SECRET_KEY, secret.bytes().unwrap().clone())).await;
+    write(&*second, Op::delete(SECRET_KEY)).await;
+    write(&*second, Op::put("/registry/pintle-places/secrets", "moved")).await;
+
+    let with_old_flags = cluster.spawn_with_override(&second, &["secrets"]);
+    assert_refuses(&with_old_flags, "the objects of /secrets were in another storage cluster").await;
+    with_old_flags.stop().await;
+    cluster.spawn_with_override(&third, &["secrets"]).until(&format!("{SECRETS}/db"), 200).await;
+}
+
+#[tokio::test(start_paused = true, flavor = "local")]
+async fn storage_whose_keys_were_all_deleted_is_refused_until_they_are_back() {
+    let cluster = Cluster::new();
+    let server = cluster.start(cluster.config(1)).await;
+    server.ok("POST", SECRETS, SECRET).await;
+    sleep(MINUTE).await;
+
+    let stored = cluster.storage.range(RangeRequest::new(KeyRange::all())).await.unwrap().kvs;
+    write(&*cluster.storage, Op::delete_range(KeyRange::all())).await;
+    assert_refuses(&server, "without the cluster's data").await;
+
+    let success = stored.iter().map(|kv| Op::put(kv.key.clone(), kv.bytes().unwrap().clone()));
+    for put in success {
+        write(&*cluster.storage, put).await;
+    }
+    sleep(MINUTE).await;
+    server.ok("GET", &format!("{SECRETS}/db"), "").await;
+}
+
+#[tokio::test(start_paused = true, flavor = "local")]
 async fn events_get_a_new_cluster_without_a_move() {
     let cluster = Cluster::new();
     write(&*cluster.storage, Op::put("/registry/events/default/old", "{}")).await;
@@ -93,14 +132,14 @@ async fn version_changes_only_when_all_live_servers_are_set_to_it() {
     let canary = cluster.start(set_to(37, cluster.config(2))).await;
     sleep(MINUTE).await;
 
-    // A restart takes a moment, in which the canary is the only server.
+    // During a reboot, the canary is the only server.
     unset.stop().await;
-    sleep(Duration::from_secs(10)).await;
+    sleep(10 * MINUTE).await;
     let unset = cluster.start(cluster.config(1)).await;
     assert_eq!(minor(&unset).await, "36");
 
     unset.stop().await;
-    sleep(MINUTE).await;
+    sleep(61 * MINUTE).await;
     assert_eq!(cluster.stored(VERSION_KEY).await, "1.37");
     canary.stop().await;
 
@@ -113,6 +152,19 @@ async fn version_changes_only_when_all_live_servers_are_set_to_it() {
     // The last server to get a setting changes the record before it is ready.
     let _back = cluster.start(set_to(36, cluster.config(1))).await;
     assert_eq!(cluster.stored(VERSION_KEY).await, "1.36");
+}
+
+#[tokio::test(start_paused = true, flavor = "local")]
+async fn version_changes_soon_after_the_last_server_with_the_old_setting() {
+    let cluster = Cluster::new();
+    let old = cluster.start(set_to(36, cluster.config(1))).await;
+    let _new = cluster.start(set_to(37, cluster.config(2))).await;
+    sleep(MINUTE).await;
+    assert_eq!(cluster.stored(VERSION_KEY).await, "1.36");
+
+    old.stop().await;
+    sleep(MINUTE).await;
+    assert_eq!(cluster.stored(VERSION_KEY).await, "1.37");
 }
 
 #[tokio::test(start_paused = true, flavor = "local")]
