@@ -170,6 +170,10 @@ fn a_follower_whose_disk_hangs_sends_its_clients_elsewhere() {
     assert_watch_cache_goes_elsewhere(&mut world, follower);
     let status = world.finish(open_watch).unwrap_err();
     assert!(goes_elsewhere("Watch", &status), "{status:?}");
+
+    // A client with no other endpoint, such as the kube-apiserver of kubeadm, must learn that its watch is silent.
+    world.advance(Duration::from_secs(6));
+    assert_eq!(call(&mut world, follower, "Watch", Leader::Required).unwrap_err().message(), NO_LEADER);
     world.set_speed(follower, Device::Log, Speed::Normal);
 }
 

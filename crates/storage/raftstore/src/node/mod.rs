@@ -116,6 +116,8 @@ struct Inner {
     term_start: TermStart,
     /// Whether clients should use another member, because there was no leader for a long time or this one stops.
     leader_lost: watch::Sender<bool>,
+    /// When this member last kept up with a leader, or has started.
+    followed_leader_at: parking_lot::Mutex<Instant>,
     /// Reason why this member must stop, if there is one.
     fatal_error: watch::Sender<Option<FatalError>>,
     /// Whether [`Inner::wait_until_voting`] has returned once.
@@ -225,6 +227,11 @@ impl Node {
     /// Whether this member has a leader and keeps up with it. Otherwise clients should use another member.
     pub fn follows_leader(&self) -> bool {
         self.inner.follows_leader()
+    }
+
+    /// Whether this member has ended the streams that require a leader five election timeouts ago, and still follows none.
+    pub(crate) fn is_long_without_leader(&self) -> bool {
+        self.inner.followed_leader_at.lock().elapsed() > 8 * self.inner.timeouts.election
     }
 
     /// Whether this member rejects requests, because it is far behind the leader, its disk is stalled, or it has

@@ -310,6 +310,7 @@ impl Node {
             started: Instant::now(),
             term_start: crate::node::requests::cut_off::TermStart::now(),
             leader_lost: watch::Sender::new(false),
+            followed_leader_at: Instant::now().into(),
             fatal_error: watch::Sender::new(None),
             is_voting_or_waited: false.into(),
             counters: NodeCounters::default(),

@@ -126,9 +126,16 @@ impl Service {
         caused_by(Status::unavailable(format!("pintle: the member {}", self.obstacle())), error)
     }
 
-    /// Whether `error` is `no leader`, and nothing else is wrong with this member. The whole cluster may then have none.
+    /// Whether `error` is `no leader`, and the client must be told so.
     fn is_without_leader(&self, error: &NodeError) -> bool {
-        *error == NodeError::NO_LEADER && self.obstacle() == Obstacle::NoLeader
+        *error == NodeError::NO_LEADER
+            && match self.obstacle() {
+                // The whole cluster may have none.
+                Obstacle::NoLeader => true,
+                // A client that still comes back has no other endpoint. It would reopen its watches for ever, in silence.
+                Obstacle::Lagging => self.node.is_long_without_leader(),
+                Obstacle::Frozen | Obstacle::Starting | Obstacle::Learner => false,
+            }
     }
 
     fn obstacle(&self) -> Obstacle {

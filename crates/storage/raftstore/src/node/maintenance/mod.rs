@@ -61,7 +61,6 @@ impl Inner {
 /// is one again.
 pub(super) async fn watch_leadership(inner: Arc<Inner>) {
     let election = inner.timeouts.election;
-    let mut last_contact = Instant::now();
     let mut leader = None;
 
     loop {
@@ -79,9 +78,9 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
         }
 
         if inner.follows_leader() {
-            last_contact = Instant::now();
+            *inner.followed_leader_at.lock() = Instant::now();
         }
-        let is_lost = last_contact.elapsed() > 3 * election;
+        let is_lost = inner.followed_leader_at.lock().elapsed() > 3 * election;
         let has_changed =
             inner.leader_lost.send_if_modified(|was_lost| std::mem::replace(was_lost, is_lost) != is_lost);
         if has_changed && is_lost {
