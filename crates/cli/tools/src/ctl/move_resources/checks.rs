@@ -4,7 +4,7 @@ use super::copy::{OBJECTS_PER_TXN, PAGE_SIZE, count, key_text};
 use super::error::MoveError::{self, Source, Target};
 use super::transfer::Transfer;
 use futures_util::TryStreamExt;
-use pintle_catalog::storage_keys::{SERVER_KEY_PREFIXES, SHORT_LIVED};
+use pintle_catalog::storage_keys::{SERVER_KEY_PREFIXES, SHORT_LIVED, place_keys};
 use pintle_sources::Sources;
 use pintle_storage::{KeyRange, KeyValue, Op, OpResponse, RangeRequest, Revision, Txn, read_pages};
 
@@ -28,6 +28,7 @@ impl Transfer<'_> {
     pub(super) async fn check(&self) -> Result<u64, MoveError> {
         self.check_storage_prefix().await?;
         self.check_distinct().await?;
+        self.check_source_is_whole().await?;
         if self.merges {
             return Ok(0);
         }
@@ -90,6 +91,20 @@ impl Transfer<'_> {
         let has_token = |kv: &KeyValue| kv.bytes().is_ok_and(|value| value == token.as_bytes());
         if found.map_err(Source)?.kvs.iter().any(has_token) {
             return Err(MoveError::SameCluster);
+        }
+        Ok(())
+    }
+
+    /// The target of an unfinished move has only some copies, which would pass for all objects in the next cluster.
+    async fn check_source_is_whole(&self) -> Result<(), MoveError> {
+        for prefix in self.built_in() {
+            let key = place_keys::moving(self.storage_prefix, prefix);
+            if count(self.source, &KeyRange::key(key.clone())).await.map_err(Source)? > 0 {
+                return Err(MoveError::UnfinishedMove {
+                    objects: format!("{}{prefix}/", self.storage_prefix),
+                    key,
+                });
+            }
         }
         Ok(())
     }

@@ -71,8 +71,14 @@ async fn move_to_the_main_cluster_deletes_the_record_of_a_resource_without_objec
     for prefix in ["deployments", "pods"] {
         put(&main, &format!("/registry/pintle-places/{prefix}"), "mark").await;
     }
+    let apps = [resource("apps/*").unwrap()];
 
-    Transfer::new(&second, &main, "/registry/", &[resource("apps/*").unwrap()]).run().await.unwrap();
+    // The objects may be in the cluster that has this mark.
+    Transfer::new(&second, &main, "/registry/", &apps).run().await.unwrap();
+    assert_eq!(contents(&main).await.len(), 2);
+
+    put(&second, "/registry/pintle-mark/cluster", "mark").await;
+    Transfer::new(&second, &main, "/registry/", &apps).run().await.unwrap();
     assert_eq!(contents(&main).await, ["/registry/pintle-places/pods=mark"]);
 }
 
@@ -87,6 +93,28 @@ async fn source_keeps_a_record_of_the_objects_until_they_are_back() {
         assert_eq!(contents(source).await, ["/registry/pintle-places/deployments=moved"]);
         assert_eq!(contents(target).await, ["/registry/deployments/n/a=1"]);
     }
+}
+
+#[tokio::test]
+async fn target_of_an_interrupted_move_is_no_source_until_the_move_is_repeated() {
+    let apps = [resource("apps/deployments").unwrap()];
+    let mut refusals = 0;
+    for writes in 0.. {
+        let (source, third) = (Memory::new(), Memory::new());
+        put(&source, "/registry/deployments/n/a", "1").await;
+        let target = Failing { memory: Memory::new(), writes_left: AtomicI64::new(writes) };
+        if Transfer::new(&source, &target, "/registry/", &apps).run().await.is_ok() {
+            break;
+        }
+
+        put(&third, "/registry/pods/n/a", "1").await;
+        let onward = Transfer::new(&target.memory, &third, "/registry/", &apps);
+        refusals += usize::from(matches!(onward.check().await, Err(MoveError::UnfinishedMove { .. })));
+
+        Transfer::new(&source, &target.memory, "/registry/", &apps).run().await.unwrap();
+        assert_eq!(onward.run().await, Ok(Moved { copied: 1, present: 0 }), "after {writes} writes");
+    }
+    assert!(refusals > 0);
 }
 
 #[tokio::test]

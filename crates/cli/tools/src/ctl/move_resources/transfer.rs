@@ -7,6 +7,7 @@ use super::checks::Revisions;
 use super::copy::{Copier, Moved, OBJECTS_PER_TXN, PAGE_SIZE, count};
 use super::error::MoveError::{self, Source, Target};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use pintle_catalog::storage_keys::place_keys::RecordedPlace;
 use pintle_catalog::storage_keys::placement_keys::prefix_of_crd;
 use pintle_catalog::storage_keys::{OverriddenResource, SERVER_KEY_PREFIXES, place_keys, placement_keys};
 use pintle_command::terminal::progress_bar;
@@ -80,12 +81,13 @@ impl<'a> Transfer<'a> {
     pub async fn run(&self) -> Result<Moved, MoveError> {
         let started = self.revisions().await?;
         let behind = self.check().await?;
+        let built_in = self.built_in_of_source().await?;
+        let moving = |prefix: &&str| place_keys::moving(self.storage_prefix, prefix);
 
         self.raise_target(behind).await?;
         if !self.merges {
             // A server that waits for the objects would serve the first copies, and report the others as deleted.
-            self.write_for_built_in(|prefix| Op::put(place_keys::moving(self.storage_prefix, prefix), ""))
-                .await?;
+            self.write_all(built_in.iter().map(|prefix| Op::put(moving(prefix), ""))).await?;
         }
         let moved = self.copy().await?;
         if !self.merges {
@@ -95,11 +97,12 @@ impl<'a> Transfer<'a> {
         // A kubelet or systemd may have started one again.
         self.check_no_api_servers(started).await?;
         self.switch_custom_resources(started.source).await?;
-        self.delete_from_source(started.source).await?;
 
-        // API servers correct only the records of resources that still have objects.
-        self.write_for_built_in(|prefix| Op::delete(place_keys::record(self.storage_prefix, prefix))).await?;
-        self.write_for_built_in(|prefix| Op::delete(place_keys::moving(self.storage_prefix, prefix))).await?;
+        // Before the deletion: a repeated move would find that the source has nothing, and leave these keys alone.
+        let record = |prefix: &&str| place_keys::record(self.storage_prefix, prefix);
+        self.write_all(built_in.iter().flat_map(|prefix| [record(prefix), moving(prefix)]).map(Op::delete))
+            .await?;
+        self.delete_from_source(started.source, &built_in).await?;
         Ok(moved)
     }
 
@@ -136,11 +139,34 @@ impl<'a> Transfer<'a> {
         }
     }
 
-    /// Writes one key of the target for each moved resource whose place API servers check.
-    async fn write_for_built_in(&self, op: impl Fn(&str) -> Op) -> Result<(), MoveError> {
-        let moved = place_keys::checked_resources().filter(|(_, prefix)| self.prefixes.contains(*prefix));
-        let success: Vec<Op> = moved.map(|(_, prefix)| op(prefix)).collect();
-        if !success.is_empty() {
+    /// The built-in resources of which the source is the place: it has objects, or the target's record names it. A move says
+    /// nothing about any other, whose objects may be in a third cluster.
+    async fn built_in_of_source(&self) -> Result<Vec<&'static str>, MoveError> {
+        let mark = value_at(self.source, place_keys::mark(self.storage_prefix)).await.map_err(Source)?;
+        let mut found = Vec::new();
+        for prefix in self.built_in() {
+            let record = place_keys::record(self.storage_prefix, prefix);
+            let own = value_at(self.source, record.clone()).await.map_err(Source)?;
+            let in_target = value_at(self.target, record).await.map_err(Target)?;
+
+            let recorded = RecordedPlace::of(own.as_deref(), in_target.as_deref(), mark.as_deref());
+            if recorded == RecordedPlace::Same
+                || count(self.source, &self.range(prefix)).await.map_err(Source)? > 0
+            {
+                found.push(prefix);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Prefixes of the moved resources whose place API servers check.
+    pub(super) fn built_in(&self) -> Vec<&'static str> {
+        let checked = place_keys::checked_resources().map(|(_, prefix)| prefix);
+        checked.filter(|prefix| self.prefixes.contains(*prefix)).collect()
+    }
+
+    async fn write_all(&self, ops: impl Iterator<Item = Op>) -> Result<(), MoveError> {
+        for success in Vec::from_iter(ops).chunks(OBJECTS_PER_TXN).map(<[Op]>::to_vec) {
             self.target.txn(Txn { success, ..Txn::new() }).await.map_err(Target)?;
         }
         Ok(())
@@ -148,14 +174,13 @@ impl<'a> Transfer<'a> {
 
     /// Deletes all objects, unless one was written after `started`. Their record makes an API server with the old flags
     /// refuse, where it would list nothing.
-    async fn delete_from_source(&self, started: Revision) -> Result<(), MoveError> {
+    async fn delete_from_source(&self, started: Revision, built_in: &[&str]) -> Result<(), MoveError> {
         // Only a group with many CRDs needs more than one transaction.
         for prefixes in Vec::from_iter(&self.prefixes).chunks(OBJECTS_PER_TXN) {
             let mut txn = Txn::new();
             for prefix in prefixes {
                 let range = self.range(prefix);
-                let is_checked = place_keys::checked_resources().any(|(_, checked)| checked == *prefix);
-                if is_checked && count(self.source, &range).await.map_err(Source)? > 0 {
+                if built_in.contains(&prefix.as_str()) {
                     let record = place_keys::record(self.storage_prefix, prefix);
                     txn.success.push(Op::put(record, place_keys::MOVED));
                 }
@@ -192,6 +217,11 @@ impl<'a> Transfer<'a> {
     pub(super) fn scratch_key(&self) -> String {
         format!("{}{SCRATCH_KEY}", self.storage_prefix)
     }
+}
+
+async fn value_at(storage: &dyn Storage, key: String) -> Result<Option<Vec<u8>>, StorageError> {
+    let found = storage.range(RangeRequest::new(KeyRange::key(key))).await?;
+    Ok(found.kvs.first().and_then(|kv| kv.bytes().ok()).map(|value| value.to_vec()))
 }
 
 /// What makes API servers serve a custom resource from the target.
