@@ -114,7 +114,12 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
     let cancel = "--set=storage.extraArgs.cancel-restore=/var/lib/pintle/data-2";
     upgrade(&server, &[lower]).await.assert_failure(cancel.trim_start_matches("--set="));
     upgrade(&server, &[lower, cancel]).await.assert_success();
-    upgrade(&server, &["--set=backup.restore.file=b.db,backup.restore.count=3"]).await.assert_success();
+    upgrade(&server, &[]).await.assert_success();
+    let next = ["--set=backup.restore.file=b.db,backup.restore.count=3"];
+    upgrade(&server, &next).await.assert_success();
+    run(&server, &["rollback", "pintle", "--no-hooks"]).await.assert_success();
+    upgrade(&server, &[]).await.assert_success();
+    upgrade(&server, &next).await.assert_success();
 
     run(&server, &["uninstall", "pintle"]).await.assert_success();
     run(&server, &install).await.assert_failure("backup.restore.count: set it to 3");

@@ -1,6 +1,7 @@
 {{- $name := printf "%s-restores" (include "pintle.fullname" .) }}
 {{- $count := ((.Values.backup).restore).count | int }}
-{{- $installed := ((lookup "v1" "ConfigMap" .Release.Namespace $name).data).count | int }}
+{{- $stored := lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- $installed := ($stored.data).count | int }}
 {{- $restored := printf "/var/lib/pintle/data-%d" $installed }}
 {{- if and (lt $count $installed) (ne (get (.Values.storage.extraArgs | default dict) "cancel-restore") $restored) }}
 {{- fail (printf "backup.restore.count: set it to %d, because the members refuse their data from before that restore; to cancel it, set storage.extraArgs.cancel-restore=%s (docs/install/helm.md#cancel-a-restore)" $installed $restored) }}
@@ -23,7 +24,8 @@
 {{- end }}
 {{- end }}
 
-{{- if or $count $installed }}
+{{- /* Also with the count 0, after a cancelled restore: a rollback to this revision must set it back. */}}
+{{- if or $count $stored }}
 # Remembers which directory of the volumes has the current data. Like them, it is kept after `helm uninstall`.
 apiVersion: v1
 kind: ConfigMap
