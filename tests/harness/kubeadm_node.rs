@@ -7,6 +7,7 @@ use crate::control_plane::stock_command;
 use crate::directory::Directory;
 use crate::program;
 use pintle_launcher::free_ports;
+use pintle_meta::KubernetesVersion;
 use pintle_schema::yaml;
 use pintle_testkit::process::Process;
 use std::collections::BTreeMap;
@@ -182,7 +183,12 @@ impl KubeadmNode {
         let mut arguments: Vec<String> = self.command(component)[1..].iter().map(on_node).collect();
 
         let mut process = if self.runs_pintle(component) {
-            Command::new(self.path(&format!("image/{component}")))
+            let mut pintle = Command::new(self.path(&format!("image/{component}")));
+            // An image with a tag such as v1.36.2_pintle.0.6.0 has this variable.
+            if let Some(tag) = self.image(component).strip_prefix("pintle:v") {
+                pintle.env(KubernetesVersion::VARIABLE, Vec::from_iter(tag.split('.').take(2)).join("."));
+            }
+            pintle
         } else if component == "etcd" {
             arguments.retain(|flag| !NEWER_ETCD_FLAGS.iter().any(|newer| flag.starts_with(newer)));
             if let Some(members) = self.initial_cluster.take() {
