@@ -100,10 +100,7 @@ impl Transfer<'_> {
         for prefix in self.built_in() {
             let key = place_keys::moving(self.storage_prefix, prefix);
             if count(self.source, &KeyRange::key(key.clone())).await.map_err(Source)? > 0 {
-                return Err(MoveError::UnfinishedMove {
-                    objects: format!("{}{prefix}/", self.storage_prefix),
-                    key,
-                });
+                return Err(MoveError::UnfinishedMove(key));
             }
         }
         Ok(())

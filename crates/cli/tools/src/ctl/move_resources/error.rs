@@ -29,11 +29,10 @@ pub enum MoveError {
     )]
     OtherObject(String),
     #[error(
-        "the cluster of --endpoints has only the copies of an unfinished move of {objects}\nhelp: the source of that \
-         move still has all objects, so run it again; to give it up, run `pintle ctl del --prefix {objects}` and \
-         `pintle ctl del {key}` on the cluster of --endpoints"
+        "the cluster of --endpoints is the target of an unfinished move, and has only a part of the objects\nhelp: run \
+         that move again; if its source is gone for good, delete the key {0} in the cluster of --endpoints"
     )]
-    UnfinishedMove { objects: String, key: String },
+    UnfinishedMove(String),
     #[error(
         "the cluster of --to is {0} revisions behind, which is too many to raise by writes\nhelp: use \
          --keep-revision, and see its help for the clients to restart; or save a snapshot of that cluster, and \

@@ -97,19 +97,25 @@ async fn source_keeps_a_record_of_the_objects_until_they_are_back() {
 
 #[tokio::test]
 async fn target_of_an_interrupted_move_is_no_source_until_the_move_is_repeated() {
+    interrupt_at_each_write(false).await;
+    interrupt_at_each_write(true).await;
+}
+
+async fn interrupt_at_each_write(merges: bool) {
     let apps = [resource("apps/deployments").unwrap()];
     let mut refusals = 0;
     for writes in 0.. {
         let (source, third) = (Memory::new(), Memory::new());
         put(&source, "/registry/deployments/n/a", "1").await;
         let target = Failing { memory: Memory::new(), writes_left: AtomicI64::new(writes) };
-        if Transfer::new(&source, &target, "/registry/", &apps).run().await.is_ok() {
+        let interrupted = Transfer { merges, ..Transfer::new(&source, &target, "/registry/", &apps) };
+        if interrupted.run().await.is_ok() {
             break;
         }
 
         put(&third, "/registry/pods/n/a", "1").await;
         let onward = Transfer::new(&target.memory, &third, "/registry/", &apps);
-        refusals += usize::from(matches!(onward.check().await, Err(MoveError::UnfinishedMove { .. })));
+        refusals += usize::from(matches!(onward.check().await, Err(MoveError::UnfinishedMove(_))));
 
         Transfer::new(&source, &target.memory, "/registry/", &apps).run().await.unwrap();
         assert_eq!(onward.run().await, Ok(Moved { copied: 1, present: 0 }), "after {writes} writes");

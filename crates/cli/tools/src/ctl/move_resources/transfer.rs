@@ -85,10 +85,8 @@ impl<'a> Transfer<'a> {
         let moving = |prefix: &&str| place_keys::moving(self.storage_prefix, prefix);
 
         self.raise_target(behind).await?;
-        if !self.merges {
-            // A server that waits for the objects would serve the first copies, and report the others as deleted.
-            self.write_all(built_in.iter().map(|prefix| Op::put(moving(prefix), ""))).await?;
-        }
+        // A server that waits for the objects would serve the first copies, and report the others as deleted.
+        self.write_all(built_in.iter().map(|prefix| Op::put(moving(prefix), ""))).await?;
         let moved = self.copy().await?;
         if !self.merges {
             self.compact_target().await?;
