@@ -32,6 +32,7 @@ service/pintle-apiserver
 service/pintle-storage
 configmap/pintle-apiserver
 configmap/pintle-dashboard
+configmap/pintle-restores
 configmap/pintle-storage
 poddisruptionbudget.policy/pintle-apiserver
 poddisruptionbudget.policy/pintle-storage

@@ -1,10 +1,9 @@
 {{- $name := printf "%s-restores" (include "pintle.fullname" .) }}
 {{- $count := ((.Values.backup).restore).count | int }}
-{{- $stored := lookup "v1" "ConfigMap" .Release.Namespace $name }}
-{{- $installed := ($stored.data).count | int }}
+{{- $installed := ((lookup "v1" "ConfigMap" .Release.Namespace $name).data).count | int }}
 {{- $restored := printf "/var/lib/pintle/data-%d" $installed }}
 {{- if and (lt $count $installed) (ne (get (.Values.storage.extraArgs | default dict) "cancel-restore") $restored) }}
-{{- fail (printf "backup.restore.count: set it to %d, because the members refuse their data from before that restore; to cancel it, set storage.extraArgs.cancel-restore=%s (docs/install/helm.md#cancel-a-restore)" $installed $restored) }}
+{{- fail (printf "backup.restore.count: set it to %d to use the data of that restore; if you have cancelled it, or want to, set storage.extraArgs.cancel-restore=%s (docs/install/helm.md#cancel-a-restore)" $installed $restored) }}
 {{- end }}
 
 {{- $members := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pintle.storage.name" (list . "storage")) }}
@@ -24,18 +23,18 @@
 {{- end }}
 {{- end }}
 
-{{- /* Also with the count 0, after a cancelled restore: a rollback to this revision must set it back. */}}
-{{- if or $count $stored }}
-# Remembers which directory of the volumes has the current data. Like them, it is kept after `helm uninstall`.
+# Remembers which directory of the volumes has the current data. Each revision has it, so that a rollback sets it back.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
   labels:
     {{- include "pintle.labels" (list . "restore") | nindent 4 }}
+  {{- if $count }}
+  # Like the volumes, it is kept after `helm uninstall`.
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
+  {{- end }}
 data:
   count: {{ $count | quote }}
-{{- end }}
