@@ -30,6 +30,7 @@ impl Transfer<'_> {
         self.check_distinct().await?;
         self.check_source_is_whole().await?;
         if self.merges {
+            self.check_unfinished_copies().await?;
             return Ok(0);
         }
 
@@ -118,14 +119,39 @@ impl Transfer<'_> {
             let mut pages = read_pages(self.target, RangeRequest::new(range).limit(PAGE_SIZE));
             while let Some(page) = pages.try_next().await.map_err(Target)? {
                 for copies in page.chunks(OBJECTS_PER_TXN) {
-                    self.compare_with_source(copies).await?;
+                    if let Some(key) = self.first_other_than_source(copies).await? {
+                        return Err(MoveError::OtherObject(key));
+                    }
                 }
             }
         }
         Ok(())
     }
 
-    async fn compare_with_source(&self, copies: &[KeyValue]) -> Result<(), MoveError> {
+    /// A merge keeps the objects of the target. The copies of an unfinished move are none of its own, and are stale if API
+    /// servers have run on the source since.
+    async fn check_unfinished_copies(&self) -> Result<(), MoveError> {
+        for prefix in self.built_in() {
+            let moving = place_keys::moving(self.storage_prefix, prefix);
+            let found = self.target.range(RangeRequest::new(KeyRange::key(moving.clone()))).await;
+            let Some(begun) = found.map_err(Target)?.kvs.first().map(|kv| kv.create_revision) else {
+                continue;
+            };
+
+            let mut pages = read_pages(self.target, RangeRequest::new(self.range(prefix)).limit(PAGE_SIZE));
+            while let Some(mut page) = pages.try_next().await.map_err(Target)? {
+                page.retain(|kv| kv.create_revision > begun);
+                for copies in page.chunks(OBJECTS_PER_TXN) {
+                    if let Some(key) = self.first_other_than_source(copies).await? {
+                        return Err(MoveError::StaleCopy { key, moving });
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn first_other_than_source(&self, copies: &[KeyValue]) -> Result<Option<String>, MoveError> {
         let success = copies.iter().map(|copy| Op::get(copy.key.clone())).collect();
         let response = self.source.txn(Txn { success, ..Txn::new() }).await.map_err(Source)?;
 
@@ -137,10 +163,10 @@ impl Transfer<'_> {
                 None => copy.lease.is_some(),
             };
             if !is_copy {
-                return Err(MoveError::OtherObject(key_text(copy)));
+                return Ok(Some(key_text(copy)));
             }
         }
-        Ok(())
+        Ok(None)
     }
 }
 

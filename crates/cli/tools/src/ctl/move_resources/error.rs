@@ -34,6 +34,12 @@ pub enum MoveError {
     )]
     UnfinishedMove(String),
     #[error(
+        "the cluster of --to has got {key} during an unfinished move, and that of --endpoints has another version or \
+         none\nhelp: if API servers have since served it from --endpoints, delete that key in the cluster of --to; if \
+         from --to, delete the key {moving} there; then run the command again"
+    )]
+    StaleCopy { key: String, moving: String },
+    #[error(
         "the cluster of --to is {0} revisions behind, which is too many to raise by writes\nhelp: use \
          --keep-revision, and see its help for the clients to restart; or save a snapshot of that cluster, and \
          restore it with `--bump-revision={0} --mark-compacted`"

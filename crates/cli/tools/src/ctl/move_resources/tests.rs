@@ -124,6 +124,24 @@ async fn interrupt_at_each_write(merges: bool) {
 }
 
 #[tokio::test]
+async fn merge_does_not_keep_the_stale_copy_of_an_unfinished_one() {
+    const COPIED: &str = "/registry/deployments/n/copied";
+    let (source, target) = (Memory::new(), Memory::new());
+    put(&target, "/registry/deployments/n/own", "own").await;
+    put(&target, "/registry/pintle-mark/moving/deployments", "").await;
+    put(&target, COPIED, "old").await;
+    put(&source, COPIED, "new").await;
+
+    let apps = [resource("apps/deployments").unwrap()];
+    let merge = Transfer { merges: true, ..Transfer::new(&source, &target, "/registry/", &apps) };
+    assert!(matches!(merge.run().await, Err(MoveError::StaleCopy { key, .. }) if key == COPIED));
+
+    target.txn(Txn::new().then(Op::delete(COPIED))).await.unwrap();
+    merge.run().await.unwrap();
+    assert_eq!(contents(&target).await, [&format!("{COPIED}=new"), "/registry/deployments/n/own=own"]);
+}
+
+#[tokio::test]
 async fn events_keep_their_time_to_live() {
     let source = Memory::new();
     let target = Memory::new();
