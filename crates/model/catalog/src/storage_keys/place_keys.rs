@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! main cluster    pintle-places/PREFIX        record: the mark of the other cluster, once that has had an object
-//! any cluster     pintle-places/PREFIX        record with the value `moved`: a move has taken the objects from this cluster
+//! any cluster     pintle-places/PREFIX        record with the value `moved UUID`: a move has taken the objects from this cluster
 //! other cluster   pintle-mark/cluster         mark: a UUID. URLs change, and two clusters can have the same ID
 //! any cluster     pintle-mark/moving/PREFIX   exists while a move has copied only a part of the objects to this cluster
 //! ```
@@ -15,7 +15,7 @@ pub const PLACES: &str = "pintle-places";
 /// Prefix of the keys by which a cluster describes itself.
 pub const MARK: &str = "pintle-mark";
 
-/// Value of the record that a move leaves in its source. It is the mark of no cluster.
+/// First word of the record that a move leaves in its source. It is the mark of no cluster.
 pub const MOVED: &str = "moved";
 
 /// Key of the record of the resource with this prefix.

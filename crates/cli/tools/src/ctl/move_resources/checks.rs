@@ -132,6 +132,9 @@ impl Transfer<'_> {
     /// servers have run on the source since.
     async fn check_unfinished_copies(&self) -> Result<(), MoveError> {
         for prefix in self.built_in() {
+            if self.has_source_given_up(prefix).await? {
+                continue;
+            }
             let moving = place_keys::moving(self.storage_prefix, prefix);
             let found = self.target.range(RangeRequest::new(KeyRange::key(moving.clone()))).await;
             let Some(begun) = found.map_err(Target)?.kvs.first().map(|kv| kv.create_revision) else {

@@ -90,7 +90,11 @@ async fn source_keeps_a_record_of_the_objects_until_they_are_back() {
 
     for (source, target) in [(&main, &second), (&second, &main)] {
         Transfer::new(source, target, "/registry/", &apps).run().await.unwrap();
-        assert_eq!(contents(source).await, ["/registry/pintle-places/deployments=moved"]);
+        let left = contents(source).await;
+        assert!(
+            left.len() == 1 && left[0].starts_with("/registry/pintle-places/deployments=moved "),
+            "{left:?}"
+        );
         assert_eq!(contents(target).await, ["/registry/deployments/n/a=1"]);
     }
 }
@@ -115,9 +119,17 @@ async fn interrupt_at_each_write(merges: bool) {
 
         put(&third, "/registry/pods/n/a", "1").await;
         let onward = Transfer::new(&target.memory, &third, "/registry/", &apps);
-        refusals += usize::from(matches!(onward.check().await, Err(MoveError::UnfinishedMove(_))));
+        let object = "/registry/deployments/n/a=1".to_owned();
+        if contents(&target.memory).await.contains(&object) && contents(&source).await.contains(&object) {
+            assert!(
+                matches!(onward.check().await, Err(MoveError::UnfinishedMove(_))),
+                "after {writes} writes"
+            );
+            refusals += 1;
+        }
 
-        Transfer::new(&source, &target.memory, "/registry/", &apps).run().await.unwrap();
+        let repeated = Transfer { merges, ..Transfer::new(&source, &target.memory, "/registry/", &apps) };
+        repeated.run().await.unwrap();
         assert_eq!(onward.run().await, Ok(Moved { copied: 1, present: 0 }), "after {writes} writes");
     }
     assert!(refusals > 0);

@@ -82,11 +82,13 @@ impl<'a> Transfer<'a> {
         let started = self.revisions().await?;
         let behind = self.check().await?;
         let built_in = self.built_in_of_source().await?;
-        let moving = |prefix: &&str| place_keys::moving(self.storage_prefix, prefix);
+        // Both clusters get this value, so that a repetition can tell that only its last step is missing.
+        let token = format!("{} {}", place_keys::MOVED, Sources.uuid());
 
         self.raise_target(behind).await?;
         // A server that waits for the objects would serve the first copies, and report the others as deleted.
-        self.write_all(built_in.iter().map(|prefix| Op::put(moving(prefix), ""))).await?;
+        let moving = built_in.iter().map(|prefix| place_keys::moving(self.storage_prefix, prefix));
+        self.write_all(moving.map(|key| Op::put(key, token.clone()))).await?;
         let moved = self.copy().await?;
         if !self.merges {
             self.compact_target().await?;
@@ -95,13 +97,30 @@ impl<'a> Transfer<'a> {
         // A kubelet or systemd may have started one again.
         self.check_no_api_servers(started).await?;
         self.switch_custom_resources(started.source).await?;
-
-        // Before the deletion: a repeated move would find that the source has nothing, and leave these keys alone.
-        let record = |prefix: &&str| place_keys::record(self.storage_prefix, prefix);
-        self.write_all(built_in.iter().flat_map(|prefix| [record(prefix), moving(prefix)]).map(Op::delete))
-            .await?;
-        self.delete_from_source(started.source, &built_in).await?;
+        self.delete_from_source(started.source, &built_in, &token).await?;
+        self.finish().await?;
         Ok(moved)
+    }
+
+    /// Makes the target the place of each resource that the source has given up for it.
+    async fn finish(&self) -> Result<(), MoveError> {
+        let mut keys = Vec::new();
+        for prefix in self.built_in() {
+            if self.has_source_given_up(prefix).await? {
+                keys.push(place_keys::record(self.storage_prefix, prefix));
+                keys.push(place_keys::moving(self.storage_prefix, prefix));
+            }
+        }
+        self.write_all(keys.into_iter().map(Op::delete)).await
+    }
+
+    /// Whether an unfinished move to the target has already deleted the originals.
+    pub(super) async fn has_source_given_up(&self, prefix: &str) -> Result<bool, MoveError> {
+        let token =
+            value_at(self.source, place_keys::record(self.storage_prefix, prefix)).await.map_err(Source)?;
+        let in_target =
+            value_at(self.target, place_keys::moving(self.storage_prefix, prefix)).await.map_err(Target)?;
+        Ok(token.is_some() && token == in_target)
     }
 
     async fn raise_target(&self, revisions: u64) -> Result<(), MoveError> {
@@ -172,7 +191,12 @@ impl<'a> Transfer<'a> {
 
     /// Deletes all objects, unless one was written after `started`. Their record makes an API server with the old flags
     /// refuse, where it would list nothing.
-    async fn delete_from_source(&self, started: Revision, built_in: &[&str]) -> Result<(), MoveError> {
+    async fn delete_from_source(
+        &self,
+        started: Revision,
+        built_in: &[&str],
+        token: &str,
+    ) -> Result<(), MoveError> {
         // Only a group with many CRDs needs more than one transaction.
         for prefixes in Vec::from_iter(&self.prefixes).chunks(OBJECTS_PER_TXN) {
             let mut txn = Txn::new();
@@ -180,7 +204,7 @@ impl<'a> Transfer<'a> {
                 let range = self.range(prefix);
                 if built_in.contains(&prefix.as_str()) {
                     let record = place_keys::record(self.storage_prefix, prefix);
-                    txn.success.push(Op::put(record, place_keys::MOVED));
+                    txn.success.push(Op::put(record, token.to_owned()));
                 }
                 txn.compares.push(Compare::not_written_after(range.clone(), started));
                 txn.success.push(Op::delete_range(range));
