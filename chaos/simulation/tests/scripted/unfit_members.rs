@@ -249,7 +249,7 @@ fn a_member_that_is_cut_off_ends_the_waiting_reads_and_sends_its_clients_elsewhe
 
         for method in ["Range", "Put", "Watch", "LeaseKeepAlive", "Authenticate"] {
             let status = call(&mut world, member, method, Leader::Required).unwrap_err();
-            assert_eq!(status.message(), NO_LEADER, "{method}: the client has asked to be told");
+            assert_eq!(status.message(), NO_LEADER, "{method}: the client has asked for this error");
         }
 
         world.heal();

@@ -1,4 +1,4 @@
-//! Which URLs a member may serve without client certificates. Whoever connects to such an *open* URL can read and change all data,
+//! Which URLs a member may serve without client certificates. Any client of such an *open* URL can read and change all data,
 //! also through a peer URL.
 //!
 //! | open URL | without users | with users |

@@ -135,10 +135,10 @@ fn start_watcher() -> io::Result<()> {
     let (sender, receiver) = sync_channel(1);
     std::thread::Builder::new().name("scratch".to_owned()).spawn(move || match listen() {
         Ok((runtime, signals)) => {
-            drop(sender.send(Ok(())));
+            sender.send(Ok(())).expect("the caller waits");
             exit_at_once(runtime.block_on(status_of_next(signals)))
         }
-        Err(error) => drop(sender.send(Err(error))),
+        Err(error) => sender.send(Err(error)).expect("the caller waits"),
     })?;
     receiver.recv().map_err(io::Error::other)?
 }

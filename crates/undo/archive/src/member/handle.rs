@@ -32,7 +32,8 @@ impl DirectoryHandle {
 
     /// Whether both are the same directory. An open one keeps its inode number, also after its removal.
     pub(super) fn is_same(&self, other: &DirectoryHandle) -> io::Result<bool> {
-        let (own, other) = (self.0.metadata()?, other.0.metadata()?);
+        let own = self.0.metadata()?;
+        let other = other.0.metadata()?;
         Ok((own.dev(), own.ino()) == (other.dev(), other.ino()))
     }
 

@@ -123,7 +123,8 @@ async fn replacement(
 ) -> Result<()> {
     loop {
         sleep(INTERVAL).await;
-        let (history, directory) = (Arc::clone(history), Arc::clone(directory));
+        let history = Arc::clone(history);
+        let directory = Arc::clone(directory);
         let read_key = move || match history.open()? {
             Some(current) if Arc::ptr_eq(&current, &directory) => Ok(current.key()?),
             _ => Ok(None),
@@ -136,7 +137,8 @@ async fn replacement(
 
 /// Opens the history, or begins one.
 pub(super) async fn open(history: &Arc<MemberHistory>, make_room: &MakeRoom) -> Result<Opened> {
-    let (history, make_room) = (Arc::clone(history), Arc::clone(make_room));
+    let history = Arc::clone(history);
+    let make_room = Arc::clone(make_room);
     let opened = blocking(move || open_directory(&history, make_room)).await?;
 
     // The member may have deleted all snapshots but one that was not complete. The archiver deals with other errors.

@@ -1,6 +1,7 @@
 //! Index of all roles and bindings, by the users and groups that they name. Immutable: a change makes a new
 //! index, which shares all other parts with the old one.
 
+use super::binding::{Binding, Subject, missing_role};
 use super::policy_rule::PolicyRule;
 use super::role::{Requested, Role};
 use crate::authorization::{Attributes, Evaluation};
@@ -11,19 +12,19 @@ use imbl::GenericHashMap;
 use imbl::shared_ptr::DefaultSharedPtr;
 use pintle_context::ObjectRef;
 use pintle_flowcontrol::cpu::check_slice;
-use pintle_identity::{User, service_account};
-use pintle_meta::field::{aggregate, go_quote};
-use pintle_meta::{GroupResource, Object, Str, Value};
+use pintle_identity::User;
+use pintle_meta::field::aggregate;
+use pintle_meta::{GroupResource, Str, Value};
 use pintle_storage::Revision;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use tokio::task::coop::consume_budget;
 
 /// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
 const REPEATED_SIZE_MAX: usize = 1024 * 1024;
 
 /// Size in bytes of the bindings and roles that a decision visits before other work may run. A plain get is authorized
-/// on a worker, and whoever administers a namespace can bind any number of large roles.
+/// on a worker, and the administrator of a namespace can bind any number of large roles.
 const STEP_BYTES: usize = 256 * 1024;
 /// What a binding counts for, besides its role.
 const BINDING_BYTES: usize = 256;
@@ -53,26 +54,6 @@ struct Scope {
     of_user: BindingsBySubject,
     /// Bindings with the group as a subject.
     of_group: BindingsBySubject,
-}
-
-/// RoleBinding or ClusterRoleBinding.
-#[derive(Debug)]
-struct Binding {
-    namespace: Str,
-    name: Str,
-    role_kind: Str,
-    role: Str,
-    subjects: Vec<Subject>,
-    /// Description of the binding for each subject, from its first use.
-    descriptions: Box<[OnceLock<Box<str>>]>,
-}
-
-/// Subject of a binding that can name a user.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Subject {
-    User(Str),
-    Group(Str),
-    ServiceAccount { namespace: Str, name: Str, user_name: Str },
 }
 
 /// Binding that applies to a user.
@@ -118,98 +99,6 @@ pub(super) struct Grant<'a> {
     pub(super) description: String,
     pub(super) role: ObjectRef,
     pub(super) rule: &'a PolicyRule,
-}
-
-impl Binding {
-    /// Reads a RoleBinding or ClusterRoleBinding.
-    fn read(binding: &Value) -> Binding {
-        let namespace = binding.namespace();
-
-        let mut subjects = Vec::new();
-        let mut seen = HashSet::default();
-        for subject in binding.items_at(&["subjects"]) {
-            let Some(subject) = Subject::read(subject, namespace) else { continue };
-            let is_new = seen.insert(subject.clone());
-            if is_new {
-                subjects.push(subject);
-            }
-        }
-
-        Binding {
-            namespace: Str::from(namespace),
-            name: Str::from(binding.name()),
-            role_kind: Str::from(binding.text_at(&["roleRef", "kind"])),
-            role: Str::from(binding.text_at(&["roleRef", "name"])),
-            descriptions: subjects.iter().map(|_| OnceLock::new()).collect(),
-            subjects,
-        }
-    }
-
-    /// Why the binding applies to a user, for audit events; "" if it does not.
-    fn description(&self, user: &User) -> &str {
-        let Some(at) = self.first_subject(user) else { return "" };
-        self.descriptions[at].get_or_init(|| self.describe(&self.subjects[at]).into())
-    }
-
-    /// Position of the first subject that names the user, or one of the user's groups.
-    fn first_subject(&self, user: &User) -> Option<usize> {
-        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
-        self.subjects.iter().position(|subject| subject.applies_to(&user.name, &groups))
-    }
-
-    /// Upstream: validation.clusterRoleBindingDescriber, validation.roleBindingDescriber
-    fn describe(&self, subject: &Subject) -> String {
-        let (kind, name) = if self.namespace.is_empty() {
-            ("ClusterRoleBinding", go_quote(&self.name))
-        } else {
-            ("RoleBinding", go_quote(&format!("{}/{}", self.name, self.namespace)))
-        };
-
-        format!("{kind} {name} of {} {} to {}", self.role_kind, go_quote(&self.role), subject.describe())
-    }
-}
-
-impl Subject {
-    /// Reads a subject of a binding in `binding_namespace`; `None` if it can't name a user.
-    fn read(subject: &Value, binding_namespace: &str) -> Option<Subject> {
-        let name = Str::from(subject.text_at(&["name"]));
-        match subject.text_at(&["kind"]) {
-            "User" => Some(Subject::User(name)),
-            "Group" => Some(Subject::Group(name)),
-            "ServiceAccount" => {
-                // Without a namespace, it is in that of the RoleBinding. A ClusterRoleBinding has none.
-                let namespace = match subject.text_at(&["namespace"]) {
-                    "" => binding_namespace,
-                    namespace => namespace,
-                };
-                if namespace.is_empty() {
-                    return None;
-                }
-
-                let user_name = Str::from(service_account::user_name(namespace, &name));
-                Some(Subject::ServiceAccount { namespace: Str::from(namespace), name, user_name })
-            }
-            _ => None,
-        }
-    }
-
-    /// Upstream: validation.appliesToUser
-    fn applies_to(&self, user: &str, groups: &HashSet<&str>) -> bool {
-        match self {
-            Subject::User(user_name) | Subject::ServiceAccount { user_name, .. } => user_name == user,
-            Subject::Group(name) => groups.contains(name.as_str()),
-        }
-    }
-
-    fn describe(&self) -> String {
-        match self {
-            Subject::User(name) => format!("User {}", go_quote(name)),
-            Subject::Group(name) => format!("Group {}", go_quote(name)),
-            Subject::ServiceAccount { namespace, name, .. } => {
-                format!("ServiceAccount {}", go_quote(&format!("{name}/{namespace}")))
-            }
-        }
-    }
 }
 
 impl Index {
@@ -460,17 +349,6 @@ impl Scope {
             }
             Subject::Group(name) => (&mut self.of_group, name),
         }
-    }
-}
-
-/// kube-apiserver's text about a binding whose role does not exist.
-fn missing_role(binding: &Binding) -> String {
-    match binding.role_kind.as_str() {
-        "Role" => format!("role.rbac.authorization.k8s.io {} not found", go_quote(&binding.role)),
-        "ClusterRole" => {
-            format!("clusterrole.rbac.authorization.k8s.io {} not found", go_quote(&binding.role))
-        }
-        kind => format!("unsupported role reference kind: {}", go_quote(kind)),
     }
 }
 

@@ -6,6 +6,7 @@
 //!
 //! Upstream: rbac.RBACAuthorizer
 
+mod binding;
 mod coverage;
 mod index;
 mod informer;

@@ -126,7 +126,7 @@ impl Service {
         caused_by(Status::unavailable(format!("pintle: the member {}", self.obstacle())), error)
     }
 
-    /// Whether `error` is `no leader`, and the client must be told so.
+    /// Whether `error` is `no leader`, and the client must get that error.
     fn is_without_leader(&self, error: &NodeError) -> bool {
         *error == NodeError::NO_LEADER
             && match self.obstacle() {
