@@ -23,8 +23,8 @@ pub(super) fn check(
     }
 
     let keys_of = |named: &NamedSource| keys_below(named, &storage.prefix);
-    let of_every_cluster = [placement_keys::FENCES, place_keys::MARK, place_keys::PLACES]
-        .map(|prefix| format!("{}{prefix}/", storage.prefix));
+    let of_every_cluster =
+        [placement_keys::FENCES, place_keys::PLACES].map(|prefix| format!("{}{prefix}/", storage.prefix));
     let is_of_every_cluster =
         |key: &[u8]| of_every_cluster.iter().any(|prefix| key.starts_with(prefix.as_bytes()));
     for (index, named) in sources.iter().enumerate() {

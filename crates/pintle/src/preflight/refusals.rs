@@ -4,11 +4,14 @@ use super::report::{Area, Report};
 use super::source::NamedSource;
 use crate::options::StorageOptions;
 use pintle_apiserver::{OriginalSettings, VersionError};
-use pintle_catalog::storage_keys::place_keys::{self, HiddenObjects, RecordedPlace};
+use pintle_catalog::storage_keys::place_keys::{self, Choice, Objects, Records};
 use pintle_catalog::storage_keys::version_record;
 use pintle_config::Config;
 use pintle_meta::KubernetesVersion;
 use pintle_storage::KeyRange;
+
+/// Position of the main cluster among the sources.
+const MAIN: usize = 0;
 
 /// `sources` are the main cluster, and then those of the overrides.
 pub(super) fn check(
@@ -26,38 +29,37 @@ fn check_places(
     storage: &StorageOptions,
     report: &mut Report,
 ) -> Result<(), String> {
-    let main = &sources[0];
-    let records = values_below(main, &place_keys::record(&storage.prefix, ""))?;
+    let records: Vec<Records> =
+        sources.iter().map(|named| read_records(named, &storage.prefix)).collect::<Result<_, _>>()?;
 
     for (resource, prefix) in place_keys::checked_resources() {
-        let named = serving(sources, storage, prefix);
-        let key = place_keys::record(&storage.prefix, prefix);
-        let record = value_at(&records, &key);
-        if record.is_none() && std::ptr::eq(named, main) {
+        let named = serving(storage, prefix);
+        let choice = Choice { main: &records[MAIN], other: (named != MAIN).then(|| &records[named]) };
+        if choice.is_settled(prefix) {
             continue;
         }
 
-        let objects = KeyRange::prefix(format!("{}{prefix}/", storage.prefix));
-        let has_objects = named.source.count(&objects)? > 0;
-        let is_moving = named.source.count(&KeyRange::key(place_keys::moving(&storage.prefix, prefix)))? > 0;
-        let marks = values_below(named, &place_keys::mark(&storage.prefix))?;
-        let own_records = values_below(named, &key)?;
-
-        let hidden = match RecordedPlace::of(
-            value_at(&own_records, &key),
-            record,
-            marks.first().map(|(_, mark)| &mark[..]),
-        ) {
-            RecordedPlace::Same => continue,
-            _ if has_objects && is_moving => HiddenObjects::Moving(resource),
-            _ if has_objects => continue,
-            RecordedPlace::Other => HiddenObjects::Elsewhere { resource, record: key },
-            RecordedPlace::None if main.source.count(&objects)? > 0 => HiddenObjects::InMain(resource),
-            RecordedPlace::None => continue,
+        let range = KeyRange::prefix(format!("{}{prefix}/", storage.prefix));
+        let objects = if sources[named].source.count(&range)? > 0 {
+            Objects::InNamed
+        } else if sources[MAIN].source.count(&range)? > 0 {
+            Objects::OnlyInMain
+        } else {
+            Objects::InNeither
         };
-        report.error(Area::Storage, hidden, "until then, Pintle would respond with 503");
+        if let Some(hidden) = choice.hidden(resource, prefix, objects) {
+            report.error(Area::Storage, hidden, "until then, Pintle would respond with 503");
+        }
     }
     Ok(())
+}
+
+fn read_records(named: &NamedSource, storage_prefix: &str) -> Result<Records, String> {
+    let mut records = Records::new(storage_prefix);
+    for (key, value) in values_below(named, &place_keys::all(storage_prefix))? {
+        records.insert(&key, &value);
+    }
+    Ok(records)
 }
 
 fn check_version(
@@ -66,7 +68,7 @@ fn check_version(
     storage: &StorageOptions,
     report: &mut Report,
 ) -> Result<(), String> {
-    if let Some((_, record)) = values_below(&sources[0], &version_record(&storage.prefix))?.first() {
+    if let Some((_, record)) = values_below(&sources[MAIN], &version_record(&storage.prefix))?.first() {
         report.recorded_version =
             KubernetesVersion::parse_served(String::from_utf8_lossy(record).trim()).ok();
         if report.recorded_version.is_none() && !config.membership.has_version_setting {
@@ -82,7 +84,7 @@ fn check_version(
     let mut original = OriginalSettings::default();
     for (prefix, beginning) in OriginalSettings::VERSION_KEYS {
         let keys = format!("{}{prefix}/{beginning}", storage.prefix);
-        for (key, value) in values_below(serving(sources, storage, prefix), &keys)? {
+        for (key, value) in values_below(&sources[serving(storage, prefix)], &keys)? {
             original.add(&key[storage.prefix.len()..], &value);
         }
     }
@@ -92,19 +94,15 @@ fn check_version(
     Ok(())
 }
 
-/// The source that the flags name for a built-in resource.
-fn serving<'a>(sources: &'a [NamedSource], storage: &StorageOptions, prefix: &str) -> &'a NamedSource {
+/// Position of the source that the flags name for a built-in resource.
+fn serving(storage: &StorageOptions, prefix: &str) -> usize {
     let position =
         storage.overrides.iter().position(|cluster| cluster.prefixes.iter().any(|other| other == prefix));
-    &sources[position.map_or(0, |position| position + 1)]
+    position.map_or(MAIN, |position| position + 1)
 }
 
 /// A key, and its value.
 type Stored = (Vec<u8>, Vec<u8>);
-
-fn value_at<'a>(stored: &'a [Stored], key: &str) -> Option<&'a [u8]> {
-    stored.iter().find(|(other, _)| other == key.as_bytes()).map(|(_, value)| &value[..])
-}
 
 fn values_below(named: &NamedSource, prefix: &str) -> Result<Vec<Stored>, String> {
     let mut found = Vec::new();

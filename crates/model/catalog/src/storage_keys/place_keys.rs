@@ -2,35 +2,30 @@
 //! keys show a wrong choice. They belong to no resource, so they are never encrypted.
 //!
 //! ```text
-//! main cluster    pintle-places/PREFIX        record: the mark of the other cluster, once that has had an object
-//! any cluster     pintle-places/PREFIX        record with the value `moved UUID`: a move has taken the objects from this cluster
-//! other cluster   pintle-mark/cluster         mark: a UUID. URLs change, and two clusters can have the same ID
-//! any cluster     pintle-mark/moving/PREFIX   exists while a move has copied only a part of the objects to this cluster
+//! any cluster     pintle-places/PREFIX    the record of a resource; see `Record`
+//! other cluster   pintle-places/cluster   its mark: a UUID. URLs change, and two clusters can have the same ID
 //! ```
 
 use super::{OverriddenResource, SHORT_LIVED};
+use std::collections::BTreeMap;
+use std::fmt;
 
-/// Prefix of the records.
+/// Prefix of the records and of the mark.
 pub const PLACES: &str = "pintle-places";
-/// Prefix of the keys by which a cluster describes itself.
-pub const MARK: &str = "pintle-mark";
 
-/// First word of the record that a move leaves in its source. It is the mark of no cluster.
-pub const MOVED: &str = "moved";
+/// What all keys of this module begin with.
+pub fn all(storage_prefix: &str) -> String {
+    format!("{storage_prefix}{PLACES}/")
+}
 
 /// Key of the record of the resource with this prefix.
 pub fn record(storage_prefix: &str, prefix: &str) -> String {
-    format!("{storage_prefix}{PLACES}/{prefix}")
+    all(storage_prefix) + prefix
 }
 
-/// Key of the mark of a cluster.
+/// Key of the mark of a cluster. No resource has its last part as a prefix.
 pub fn mark(storage_prefix: &str) -> String {
-    format!("{storage_prefix}{MARK}/cluster")
-}
-
-/// Key of the unfinished move of the resource with this prefix.
-pub fn moving(storage_prefix: &str, prefix: &str) -> String {
-    format!("{storage_prefix}{MARK}/moving/{prefix}")
+    all(storage_prefix) + "cluster"
 }
 
 /// The resources whose place is checked, with their prefixes. kOps and Gardener give Events a new cluster without a move.
@@ -38,26 +33,136 @@ pub fn checked_resources() -> impl Iterator<Item = (OverriddenResource, &'static
     OverriddenResource::all().filter(|(_, prefix)| !SHORT_LIVED.contains(prefix))
 }
 
-/// What the record of a resource says about the cluster that the flags name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RecordedPlace {
-    /// No cluster but the main one has had objects.
-    None,
-    /// The named cluster has had objects. Those in the main cluster are stale copies.
-    Same,
-    /// Another cluster has had objects, or the named one has lost its data.
-    Other,
+/// What a cluster knows about the place of one resource. A move writes its own UUID into both clusters, in this order:
+///
+/// ```text
+/// source   leaving ─────────────────────────► moved, as it deletes the objects
+/// target           ► arriving ► the copies ──────────► no record
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Record {
+    /// The cluster with this mark has had objects. API servers write this into the main cluster.
+    In(String),
+    /// A move has locked the resource, and this cluster still has all objects.
+    Leaving(String),
+    /// A move has locked the resource, and this cluster may have only a part of the objects.
+    Arriving(String),
+    /// A move has taken the objects from this cluster.
+    Moved(String),
 }
 
-impl RecordedPlace {
-    /// Compares the value of a record with the mark of the named cluster. The record of that cluster counts before that of the
-    /// main one, which knows nothing of a move between two others.
-    pub fn of(own: Option<&[u8]>, in_main: Option<&[u8]>, mark: Option<&[u8]>) -> RecordedPlace {
-        let record = own.or(in_main);
-        match record {
-            None => RecordedPlace::None,
-            Some(_) if record == mark => RecordedPlace::Same,
-            Some(_) => RecordedPlace::Other,
+impl Record {
+    /// A value that no release has written is the mark of no cluster, so it confirms no place.
+    fn parse(value: &str) -> Record {
+        match value.split_once(' ') {
+            Some(("leaving", id)) => Record::Leaving(id.to_owned()),
+            Some(("arriving", id)) => Record::Arriving(id.to_owned()),
+            Some(("moved", id)) => Record::Moved(id.to_owned()),
+            _ => Record::In(value.to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Record::In(mark) => write!(f, "{mark}"),
+            Record::Leaving(id) => write!(f, "leaving {id}"),
+            Record::Arriving(id) => write!(f, "arriving {id}"),
+            Record::Moved(id) => write!(f, "moved {id}"),
+        }
+    }
+}
+
+/// The records and the mark of one cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Records {
+    storage_prefix: String,
+    values: BTreeMap<Vec<u8>, String>,
+}
+
+impl Records {
+    /// Those of a cluster without keys.
+    pub fn new(storage_prefix: &str) -> Records {
+        Records { storage_prefix: storage_prefix.to_owned(), values: BTreeMap::new() }
+    }
+
+    /// Adds a key that begins with [`all`].
+    pub fn insert(&mut self, key: &[u8], value: &[u8]) {
+        self.values.insert(key.to_vec(), String::from_utf8_lossy(value).into_owned());
+    }
+
+    /// The record of the resource with this prefix.
+    pub fn get(&self, prefix: &str) -> Option<Record> {
+        self.values.get(record(&self.storage_prefix, prefix).as_bytes()).map(|value| Record::parse(value))
+    }
+
+    /// The mark of this cluster, once an API server has given it one.
+    pub fn mark(&self) -> Option<&str> {
+        self.values.get(mark(&self.storage_prefix).as_bytes()).map(String::as_str)
+    }
+
+    /// Whether the record in `main` names this cluster, and no move has touched the resource here since. The main cluster
+    /// knows nothing of a move between two others.
+    pub fn is_named_by(&self, main: &Records, prefix: &str) -> bool {
+        let Some(mark) = self.mark() else { return false };
+        self.get(prefix).or_else(|| main.get(prefix)) == Some(Record::In(mark.to_owned()))
+    }
+}
+
+/// The records on which the choice of one cluster is judged. API servers and `pintle preflight` decide with this.
+#[derive(Clone, Copy, Debug)]
+pub struct Choice<'a> {
+    /// Those of the main cluster.
+    pub main: &'a Records,
+    /// Those of the cluster that the flags name; `None` if that is the main one.
+    pub other: Option<&'a Records>,
+}
+
+/// Which clusters have an object of a resource.
+#[derive(Clone, Copy, Debug)]
+pub enum Objects {
+    /// The one that the flags name, and perhaps others.
+    InNamed,
+    /// The main one, which the flags don't name.
+    OnlyInMain,
+    /// Neither of the two.
+    InNeither,
+}
+
+impl Choice<'_> {
+    /// Whether the records alone confirm the choice, so that no object has to be read. Objects in other clusters are then
+    /// stale copies.
+    pub fn is_settled(self, prefix: &str) -> bool {
+        match self.other {
+            None => self.main.get(prefix).is_none(),
+            Some(other) => other.is_named_by(self.main, prefix),
+        }
+    }
+
+    /// Judges a choice that is not [settled](Self::is_settled). No cluster is the place during a move. Otherwise one with
+    /// objects is, and one without only if nothing points to another.
+    pub fn hidden(
+        self,
+        resource: OverriddenResource,
+        prefix: &str,
+        objects: Objects,
+    ) -> Option<HiddenObjects> {
+        let clusters = self.other.into_iter().chain([self.main]);
+        let records: Vec<Record> = clusters.filter_map(|records| records.get(prefix)).collect();
+        let record = record(&self.main.storage_prefix, prefix);
+
+        if records.iter().any(|found| matches!(found, Record::Leaving(_))) {
+            return Some(HiddenObjects::Leaving { resource, record });
+        }
+        if records.iter().any(|found| matches!(found, Record::Arriving(_))) {
+            return Some(HiddenObjects::Arriving { resource, record });
+        }
+        match objects {
+            Objects::InNamed => None,
+            _ if !records.is_empty() => Some(HiddenObjects::Elsewhere { resource, record }),
+            Objects::OnlyInMain => Some(HiddenObjects::InMain(resource)),
+            Objects::InNeither => None,
         }
     }
 }
@@ -71,11 +176,29 @@ pub enum HiddenObjects {
          remove that entry, or stop the API servers and run `pintle ctl move-resources`"
     )]
     InMain(OverriddenResource),
-    /// The named cluster has only a part of the objects.
+    /// The source of a move is locked, so that its copies can't become stale.
     #[error(
-        "the move of {0} to another storage cluster is not finished; wait for `pintle ctl move-resources`, or run it again"
+        "the move of {resource} to another storage cluster is not finished; wait for `pintle ctl move-resources`, or run it \
+         again. Its source still has all objects: to give the move up, run `pintle ctl del {record}` there"
     )]
-    Moving(OverriddenResource),
+    Leaving {
+        /// The resource, as an entry names it.
+        resource: OverriddenResource,
+        /// Key of its record.
+        record: String,
+    },
+    /// The target of a move is locked.
+    #[error(
+        "the move of {resource} to another storage cluster is not finished, so its target may lack objects; wait for \
+         `pintle ctl move-resources`, or run it again. If that move was given up, or its source is lost, delete the copies \
+         that are not needed in its target, and run `pintle ctl del {record}` there"
+    )]
+    Arriving {
+        /// The resource, as an entry names it.
+        resource: OverriddenResource,
+        /// Key of its record.
+        record: String,
+    },
     /// The entry was dropped or changed, or its cluster is empty again.
     #[error(
         "the objects of {resource} were in another storage cluster, and the cluster that the flags name has none; correct \

@@ -2,9 +2,10 @@
 
 use super::copy::{OBJECTS_PER_TXN, PAGE_SIZE, count, key_text};
 use super::error::MoveError::{self, Source, Target};
+use super::locks::{Stage, Stages};
 use super::transfer::Transfer;
 use futures_util::TryStreamExt;
-use pintle_catalog::storage_keys::{SERVER_KEY_PREFIXES, SHORT_LIVED, place_keys};
+use pintle_catalog::storage_keys::{SERVER_KEY_PREFIXES, SHORT_LIVED};
 use pintle_sources::Sources;
 use pintle_storage::{KeyRange, KeyValue, Op, OpResponse, RangeRequest, Revision, Txn, read_pages};
 
@@ -23,20 +24,26 @@ impl Revisions {
     pub(super) const ZERO: Revisions = Revisions { source: Revision::ZERO, target: Revision::ZERO };
 }
 
+/// What the checks have found out.
+pub(super) struct Checked {
+    pub(super) stages: Stages,
+    /// Number of revisions by which the target must be raised.
+    pub(super) behind: u64,
+}
+
 impl Transfer<'_> {
-    /// Checks both clusters. Returns the number of revisions by which the target must be raised.
-    pub(super) async fn check(&self) -> Result<u64, MoveError> {
+    /// Checks both clusters.
+    pub(super) async fn check(&self) -> Result<Checked, MoveError> {
         self.check_storage_prefix().await?;
         self.check_distinct().await?;
-        self.check_source_is_whole().await?;
+        let stages = self.stages().await?;
         if self.merges {
-            self.check_unfinished_copies().await?;
-            return Ok(0);
+            return Ok(Checked { stages, behind: 0 });
         }
 
-        self.check_only_copies().await?;
+        self.check_only_copies(&stages).await?;
         if self.keeps_revision {
-            return Ok(0);
+            return Ok(Checked { stages, behind: 0 });
         }
 
         let now = self.revisions().await?;
@@ -44,7 +51,7 @@ impl Transfer<'_> {
         if behind > RAISE_MAX {
             return Err(MoveError::FarBehind(behind));
         }
-        Ok(behind)
+        Ok(Checked { stages, behind })
     }
 
     /// Fails if an API server has renewed its key in either cluster after `since`. One that serves the
@@ -96,23 +103,15 @@ impl Transfer<'_> {
         Ok(())
     }
 
-    /// The target of an unfinished move has only some copies, which would pass for all objects in the next cluster.
-    async fn check_source_is_whole(&self) -> Result<(), MoveError> {
-        for prefix in self.built_in() {
-            let key = place_keys::moving(self.storage_prefix, prefix);
-            if count(self.source, &KeyRange::key(key.clone())).await.map_err(Source)? > 0 {
-                return Err(MoveError::UnfinishedMove(key));
-            }
-        }
-        Ok(())
-    }
-
     /// The target may only have the copies of an interrupted move. Others would hide objects of the source,
     /// or bring back deleted ones.
-    async fn check_only_copies(&self) -> Result<(), MoveError> {
-        for range in self.ranges() {
+    async fn check_only_copies(&self, stages: &Stages) -> Result<(), MoveError> {
+        for prefix in &self.prefixes {
+            let range = self.range(prefix);
+            let is_in_source = stages.get(prefix.as_str()).and_then(Stage::id).is_some()
+                || count(self.source, &range).await.map_err(Source)? > 0;
             // This resource has been moved, or never had objects.
-            if count(self.source, &range).await.map_err(Source)? == 0 {
+            if !is_in_source {
                 continue;
             }
 
@@ -121,32 +120,6 @@ impl Transfer<'_> {
                 for copies in page.chunks(OBJECTS_PER_TXN) {
                     if let Some(key) = self.first_other_than_source(copies).await? {
                         return Err(MoveError::OtherObject(key));
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// A merge keeps the objects of the target. The copies of an unfinished move are none of its own, and are stale if API
-    /// servers have run on the source since.
-    async fn check_unfinished_copies(&self) -> Result<(), MoveError> {
-        for prefix in self.built_in() {
-            if self.has_source_given_up(prefix).await? {
-                continue;
-            }
-            let moving = place_keys::moving(self.storage_prefix, prefix);
-            let found = self.target.range(RangeRequest::new(KeyRange::key(moving.clone()))).await;
-            let Some(begun) = found.map_err(Target)?.kvs.first().map(|kv| kv.create_revision) else {
-                continue;
-            };
-
-            let mut pages = read_pages(self.target, RangeRequest::new(self.range(prefix)).limit(PAGE_SIZE));
-            while let Some(mut page) = pages.try_next().await.map_err(Target)? {
-                page.retain(|kv| kv.create_revision > begun);
-                for copies in page.chunks(OBJECTS_PER_TXN) {
-                    if let Some(key) = self.first_other_than_source(copies).await? {
-                        return Err(MoveError::StaleCopy { key, moving });
                     }
                 }
             }

@@ -29,16 +29,16 @@ pub enum MoveError {
     )]
     OtherObject(String),
     #[error(
-        "the cluster of --endpoints is the target of an unfinished move, and has only a part of the objects\nhelp: run \
-         that move again; if its source is gone for good, delete the key {0} in the cluster of --endpoints"
+        "the cluster of --endpoints is the target of an unfinished move, and may lack objects\nhelp: run that move \
+         again; if its source is lost, run `pintle ctl del {0}` on the cluster of --endpoints"
     )]
-    UnfinishedMove(String),
+    SourceIsLocked(String),
     #[error(
-        "the cluster of --to has got {key} during an unfinished move, and that of --endpoints has another version or \
-         none\nhelp: if API servers have since served it from --endpoints, delete that key in the cluster of --to; if \
-         from --to, delete the key {moving} there; then run the command again"
+        "the cluster of --to is locked by an unfinished move from which this one can't go on\nhelp: if that was another \
+         move, run it again. If it was given up, or objects were written to its source since, its copies are stale: delete \
+         them in the cluster of --to, and run `pintle ctl del {0}` there"
     )]
-    StaleCopy { key: String, moving: String },
+    TargetIsLocked(String),
     #[error(
         "the cluster of --to is {0} revisions behind, which is too many to raise by writes\nhelp: use \
          --keep-revision, and see its help for the clients to restart; or save a snapshot of that cluster, and \
@@ -46,9 +46,8 @@ pub enum MoveError {
     )]
     FarBehind(u64),
     #[error(
-        "objects were written to the cluster of --endpoints during the move, so none was deleted there\nhelp: stop \
-         the API servers that still use it; delete the copies at --to unless it serves them; then run the command \
-         again"
+        "the cluster of --endpoints has changed during the move, so no object was deleted there\nhelp: stop the API \
+         servers that still use it; delete the copies at --to unless it serves them; then run the command again"
     )]
     SourceChanged,
     #[error(

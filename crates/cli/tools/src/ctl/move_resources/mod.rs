@@ -1,14 +1,16 @@
 //! `move-resources`: moves the objects of whole resources to another storage cluster.
 //!
 //! ```text
-//! check both clusters > raise the target's revision > copy > compact the target > switch > delete from the source
+//! check both clusters > raise the target's revision > lock > copy > compact the target > switch > delete from the source > unlock
 //! ```
 //!
 //! Keys and values are not changed, so encrypted values stay readable, and the command needs no keys.
 
 mod checks;
 mod copy;
+mod custom;
 mod error;
+mod locks;
 mod transfer;
 
 pub use transfer::Transfer;
@@ -70,7 +72,7 @@ pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -
     transfer.find_custom_resources().await.map_err(failed)?;
 
     if args.dry_run {
-        let behind = transfer.check().await.map_err(failed)?;
+        let behind = transfer.check().await.map_err(failed)?.behind;
         let objects = transfer.count().await.map_err(failed)?;
         outln!("would move {objects} objects to {to}, after {behind} writes that raise its revision");
         return Ok(());
@@ -86,5 +88,7 @@ pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -
     Ok(())
 }
 
+#[cfg(test)]
+mod interrupted;
 #[cfg(test)]
 mod tests;

@@ -67,7 +67,8 @@ async fn objects_move_with_higher_revisions_and_without_history() {
 
 #[tokio::test]
 async fn move_to_the_main_cluster_deletes_the_record_of_a_resource_without_objects() {
-    let (second, main) = (Memory::new(), Memory::new());
+    let second = Memory::new();
+    let main = Memory::new();
     for prefix in ["deployments", "pods"] {
         put(&main, &format!("/registry/pintle-places/{prefix}"), "mark").await;
     }
@@ -77,14 +78,15 @@ async fn move_to_the_main_cluster_deletes_the_record_of_a_resource_without_objec
     Transfer::new(&second, &main, "/registry/", &apps).run().await.unwrap();
     assert_eq!(contents(&main).await.len(), 2);
 
-    put(&second, "/registry/pintle-mark/cluster", "mark").await;
+    put(&second, "/registry/pintle-places/cluster", "mark").await;
     Transfer::new(&second, &main, "/registry/", &apps).run().await.unwrap();
     assert_eq!(contents(&main).await, ["/registry/pintle-places/pods=mark"]);
 }
 
 #[tokio::test]
 async fn source_keeps_a_record_of_the_objects_until_they_are_back() {
-    let (main, second) = (Memory::new(), Memory::new());
+    let main = Memory::new();
+    let second = Memory::new();
     put(&main, "/registry/deployments/n/a", "1").await;
     let apps = [resource("apps/*").unwrap()];
 
@@ -100,57 +102,39 @@ async fn source_keeps_a_record_of_the_objects_until_they_are_back() {
 }
 
 #[tokio::test]
-async fn target_of_an_interrupted_move_is_no_source_until_the_move_is_repeated() {
-    interrupt_at_each_write(false).await;
-    interrupt_at_each_write(true).await;
-}
-
-async fn interrupt_at_each_write(merges: bool) {
-    let apps = [resource("apps/deployments").unwrap()];
-    let mut refusals = 0;
-    for writes in 0.. {
-        let (source, third) = (Memory::new(), Memory::new());
-        put(&source, "/registry/deployments/n/a", "1").await;
-        let target = Failing { memory: Memory::new(), writes_left: AtomicI64::new(writes) };
-        let interrupted = Transfer { merges, ..Transfer::new(&source, &target, "/registry/", &apps) };
-        if interrupted.run().await.is_ok() {
-            break;
-        }
-
-        put(&third, "/registry/pods/n/a", "1").await;
-        let onward = Transfer::new(&target.memory, &third, "/registry/", &apps);
-        let object = "/registry/deployments/n/a=1".to_owned();
-        if contents(&target.memory).await.contains(&object) && contents(&source).await.contains(&object) {
-            assert!(
-                matches!(onward.check().await, Err(MoveError::UnfinishedMove(_))),
-                "after {writes} writes"
-            );
-            refusals += 1;
-        }
-
-        let repeated = Transfer { merges, ..Transfer::new(&source, &target.memory, "/registry/", &apps) };
-        repeated.run().await.unwrap();
-        assert_eq!(onward.run().await, Ok(Moved { copied: 1, present: 0 }), "after {writes} writes");
-    }
-    assert!(refusals > 0);
-}
-
-#[tokio::test]
 async fn merge_does_not_keep_the_stale_copy_of_an_unfinished_one() {
     const COPIED: &str = "/registry/deployments/n/copied";
-    let (source, target) = (Memory::new(), Memory::new());
+    const RECORD: &str = "/registry/pintle-places/deployments";
+    let source = Memory::new();
+    let target = Memory::new();
     put(&target, "/registry/deployments/n/own", "own").await;
-    put(&target, "/registry/pintle-mark/moving/deployments", "").await;
+    put(&source, RECORD, "leaving 1").await;
+    put(&target, RECORD, "arriving 1").await;
     put(&target, COPIED, "old").await;
+    // kube-apiserver writes despite the lock.
     put(&source, COPIED, "new").await;
 
     let apps = [resource("apps/deployments").unwrap()];
     let merge = Transfer { merges: true, ..Transfer::new(&source, &target, "/registry/", &apps) };
-    assert!(matches!(merge.run().await, Err(MoveError::StaleCopy { key, .. }) if key == COPIED));
+    assert_eq!(merge.run().await, Err(MoveError::TargetIsLocked(RECORD.to_owned())));
 
-    target.txn(Txn::new().then(Op::delete(COPIED))).await.unwrap();
+    target.txn(Txn::new().then(Op::delete(COPIED)).then(Op::delete(RECORD))).await.unwrap();
     merge.run().await.unwrap();
     assert_eq!(contents(&target).await, [&format!("{COPIED}=new"), "/registry/deployments/n/own=own"]);
+}
+
+#[tokio::test]
+async fn move_of_an_emptied_resource_does_not_bring_back_stale_copies() {
+    const STALE: &str = "/registry/deployments/n/deleted";
+    let second = Memory::new();
+    let main = Memory::new();
+    put(&second, "/registry/pintle-places/cluster", "mark").await;
+    put(&main, "/registry/pintle-places/deployments", "mark").await;
+    put(&main, STALE, "1").await;
+
+    let apps = [resource("apps/deployments").unwrap()];
+    let moved = Transfer::new(&second, &main, "/registry/", &apps).run().await;
+    assert_eq!(moved, Err(MoveError::OtherObject(STALE.to_owned())));
 }
 
 #[tokio::test]

@@ -1,20 +1,17 @@
 //! The steps of a move. Each can be repeated, and objects are deleted only after all were copied.
-//!
-//! API servers find custom resources by a [record](pintle_catalog::storage_keys::placement_keys) in the main cluster,
-//! which the move writes or deletes. So one of the two clusters must be the main one.
 
-use super::checks::Revisions;
+use super::checks::{Checked, Revisions};
 use super::copy::{Copier, Moved, OBJECTS_PER_TXN, PAGE_SIZE, count};
+use super::custom::Switch;
 use super::error::MoveError::{self, Source, Target};
+use super::locks::{Stage, Stages};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use pintle_catalog::storage_keys::place_keys::RecordedPlace;
-use pintle_catalog::storage_keys::placement_keys::prefix_of_crd;
-use pintle_catalog::storage_keys::{OverriddenResource, SERVER_KEY_PREFIXES, place_keys, placement_keys};
+use pintle_catalog::storage_keys::place_keys::Record;
+use pintle_catalog::storage_keys::{OverriddenResource, SERVER_KEY_PREFIXES};
 use pintle_command::terminal::progress_bar;
-use pintle_sources::Sources;
 use pintle_storage::{
-    Compare, Error as StorageError, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn,
-    is_custom_prefix, override_covers, read_pages,
+    Compare, Error as StorageError, KeyRange, Op, RangeRequest, Relation, Revision, Storage,
+    Target as Property, Txn, read_pages,
 };
 use std::collections::BTreeSet;
 
@@ -23,8 +20,6 @@ const SCRATCH_KEY: &str = "pintle-move-resources";
 /// Concurrent writes that raise the revision.
 const PARALLEL_WRITES: usize = 128;
 const PROGRESS: &str = "{msg} [{bar:40}] {human_pos}/{human_len} {eta}";
-
-const CRD_PREFIX: &str = "apiextensions.k8s.io/customresourcedefinitions";
 
 /// Move of some resources from one storage cluster to another.
 pub struct Transfer<'a> {
@@ -80,15 +75,10 @@ impl<'a> Transfer<'a> {
     /// target is compacted: a watch from an old version then expires, instead of missing changes.
     pub async fn run(&self) -> Result<Moved, MoveError> {
         let started = self.revisions().await?;
-        let behind = self.check().await?;
-        let built_in = self.built_in_of_source().await?;
-        // Both clusters get this value, so that a repetition can tell that only its last step is missing.
-        let token = format!("{} {}", place_keys::MOVED, Sources.uuid());
+        let Checked { stages, behind } = self.check().await?;
 
         self.raise_target(behind).await?;
-        // A server that waits for the objects would serve the first copies, and report the others as deleted.
-        let moving = built_in.iter().map(|prefix| place_keys::moving(self.storage_prefix, prefix));
-        self.write_all(moving.map(|key| Op::put(key, token.clone()))).await?;
+        self.lock(&stages).await?;
         let moved = self.copy().await?;
         if !self.merges {
             self.compact_target().await?;
@@ -97,30 +87,9 @@ impl<'a> Transfer<'a> {
         // A kubelet or systemd may have started one again.
         self.check_no_api_servers(started).await?;
         self.switch_custom_resources(started.source).await?;
-        self.delete_from_source(started.source, &built_in, &token).await?;
-        self.finish().await?;
+        self.delete_from_source(started.source, &stages).await?;
+        self.unlock_target(&stages).await?;
         Ok(moved)
-    }
-
-    /// Makes the target the place of each resource that the source has given up for it.
-    async fn finish(&self) -> Result<(), MoveError> {
-        let mut keys = Vec::new();
-        for prefix in self.built_in() {
-            if self.has_source_given_up(prefix).await? {
-                keys.push(place_keys::record(self.storage_prefix, prefix));
-                keys.push(place_keys::moving(self.storage_prefix, prefix));
-            }
-        }
-        self.write_all(keys.into_iter().map(Op::delete)).await
-    }
-
-    /// Whether an unfinished move to the target has already deleted the originals.
-    pub(super) async fn has_source_given_up(&self, prefix: &str) -> Result<bool, MoveError> {
-        let token =
-            value_at(self.source, place_keys::record(self.storage_prefix, prefix)).await.map_err(Source)?;
-        let in_target =
-            value_at(self.target, place_keys::moving(self.storage_prefix, prefix)).await.map_err(Target)?;
-        Ok(token.is_some() && token == in_target)
     }
 
     async fn raise_target(&self, revisions: u64) -> Result<(), MoveError> {
@@ -156,56 +125,20 @@ impl<'a> Transfer<'a> {
         }
     }
 
-    /// The built-in resources of which the source is the place: it has objects, or the target's record names it. A move says
-    /// nothing about any other, whose objects may be in a third cluster.
-    async fn built_in_of_source(&self) -> Result<Vec<&'static str>, MoveError> {
-        let mark = value_at(self.source, place_keys::mark(self.storage_prefix)).await.map_err(Source)?;
-        let mut found = Vec::new();
-        for prefix in self.built_in() {
-            let record = place_keys::record(self.storage_prefix, prefix);
-            let own = value_at(self.source, record.clone()).await.map_err(Source)?;
-            let in_target = value_at(self.target, record).await.map_err(Target)?;
-
-            let recorded = RecordedPlace::of(own.as_deref(), in_target.as_deref(), mark.as_deref());
-            if recorded == RecordedPlace::Same
-                || count(self.source, &self.range(prefix)).await.map_err(Source)? > 0
-            {
-                found.push(prefix);
-            }
-        }
-        Ok(found)
-    }
-
-    /// Prefixes of the moved resources whose place API servers check.
-    pub(super) fn built_in(&self) -> Vec<&'static str> {
-        let checked = place_keys::checked_resources().map(|(_, prefix)| prefix);
-        checked.filter(|prefix| self.prefixes.contains(*prefix)).collect()
-    }
-
-    async fn write_all(&self, ops: impl Iterator<Item = Op>) -> Result<(), MoveError> {
-        for success in Vec::from_iter(ops).chunks(OBJECTS_PER_TXN).map(<[Op]>::to_vec) {
-            self.target.txn(Txn { success, ..Txn::new() }).await.map_err(Target)?;
-        }
-        Ok(())
-    }
-
-    /// Deletes all objects, unless one was written after `started`. Their record makes an API server with the old flags
-    /// refuse, where it would list nothing.
-    async fn delete_from_source(
-        &self,
-        started: Revision,
-        built_in: &[&str],
-        token: &str,
-    ) -> Result<(), MoveError> {
+    /// Deletes all objects, unless one was written after `started`, or somebody has given the move up. The record that stays
+    /// makes an API server with the old flags refuse, where it would list nothing.
+    async fn delete_from_source(&self, started: Revision, stages: &Stages) -> Result<(), MoveError> {
         // Only a group with many CRDs needs more than one transaction.
         for prefixes in Vec::from_iter(&self.prefixes).chunks(OBJECTS_PER_TXN) {
             let mut txn = Txn::new();
             for prefix in prefixes {
-                let range = self.range(prefix);
-                if built_in.contains(&prefix.as_str()) {
-                    let record = place_keys::record(self.storage_prefix, prefix);
-                    txn.success.push(Op::put(record, token.to_owned()));
+                if let Some(id) = stages.get(prefix.as_str()).and_then(Stage::id) {
+                    let lock = Property::Value(Record::Leaving(id.to_owned()).to_string().into());
+                    txn.compares.push(Compare::new(self.record(prefix), Relation::Equal, lock));
+                    txn.success.push(Op::put(self.record(prefix), Record::Moved(id.to_owned()).to_string()));
                 }
+
+                let range = self.range(prefix);
                 txn.compares.push(Compare::not_written_after(range.clone(), started));
                 txn.success.push(Op::delete_range(range));
             }
@@ -238,120 +171,5 @@ impl<'a> Transfer<'a> {
 
     pub(super) fn scratch_key(&self) -> String {
         format!("{}{SCRATCH_KEY}", self.storage_prefix)
-    }
-}
-
-async fn value_at(storage: &dyn Storage, key: String) -> Result<Option<Vec<u8>>, StorageError> {
-    let found = storage.range(RangeRequest::new(KeyRange::key(key))).await?;
-    Ok(found.kvs.first().and_then(|kv| kv.bytes().ok()).map(|value| value.to_vec()))
-}
-
-/// What makes API servers serve a custom resource from the target.
-pub(super) enum Switch {
-    /// Its prefix; the source is the main cluster.
-    FromMain(String),
-    /// Its prefix; the target is the main cluster.
-    ToMain(String),
-}
-
-impl Transfer<'_> {
-    /// Replaces each `GROUP/*` by the resources of its CRDs, and plans their switches.
-    pub(super) async fn find_custom_resources(&mut self) -> Result<(), MoveError> {
-        let entries: Vec<String> =
-            self.prefixes.iter().filter(|prefix| is_custom_prefix(prefix)).cloned().collect();
-        if entries.is_empty() {
-            return Ok(());
-        }
-
-        let in_source = self.defined_in(self.source).await.map_err(Source)?;
-        let in_target = self.defined_in(self.target).await.map_err(Target)?;
-        if in_source.is_empty() == in_target.is_empty() {
-            return Err(MoveError::NoMainCluster);
-        }
-        let is_from_main = in_target.is_empty();
-        let mut defined = if is_from_main { in_source } else { in_target };
-
-        for entry in &entries {
-            if !defined.iter().any(|prefix| override_covers(entry, prefix)) {
-                return Err(MoveError::NoCrd(entry.clone()));
-            }
-            self.prefixes.remove(entry);
-        }
-        defined.retain(|prefix| entries.iter().any(|entry| override_covers(entry, prefix)));
-
-        for prefix in defined {
-            self.prefixes.insert(prefix.clone());
-            let is_recorded = self.check_record(&prefix, is_from_main).await?;
-            if !is_from_main {
-                self.switches.push(Switch::ToMain(prefix));
-            } else if !is_recorded {
-                self.switches.push(Switch::FromMain(prefix));
-            }
-        }
-        Ok(())
-    }
-
-    /// Makes API servers serve the copies, unless an original was written after `started`.
-    async fn switch_custom_resources(&self, started: Revision) -> Result<(), MoveError> {
-        for switch in &self.switches {
-            match switch {
-                Switch::FromMain(prefix) => {
-                    let fence = placement_keys::fences(self.storage_prefix, prefix) + Sources.uuid().as_str();
-                    self.write_target(Op::put(fence.clone(), "")).await?;
-
-                    let record = placement_keys::record(self.storage_prefix, prefix);
-                    self.write_source_if_copied(prefix, started, Op::put(record, fence)).await?;
-                }
-                Switch::ToMain(prefix) => {
-                    // The record first: without its fence, the command could not be repeated.
-                    self.write_target(Op::delete(placement_keys::record(self.storage_prefix, prefix)))
-                        .await?;
-
-                    let fences = KeyRange::prefix(placement_keys::fences(self.storage_prefix, prefix));
-                    self.write_source_if_copied(prefix, started, Op::delete_range(fences)).await?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    async fn write_source_if_copied(&self, prefix: &str, started: Revision, op: Op) -> Result<(), MoveError> {
-        let txn = Txn::new().when(Compare::not_written_after(self.range(prefix), started)).then(op);
-        if self.source.txn(txn).await.map_err(Source)?.succeeded {
-            Ok(())
-        } else {
-            Err(MoveError::SourceChanged)
-        }
-    }
-
-    /// Prefixes of the resources of all CRDs in a cluster.
-    async fn defined_in(&self, storage: &dyn Storage) -> Result<Vec<String>, StorageError> {
-        let crds = storage.range(RangeRequest::new(self.range(CRD_PREFIX)).keys_only()).await?;
-        let prefix_of = |crd: &KeyValue| prefix_of_crd(String::from_utf8_lossy(&crd.key).rsplit('/').next()?);
-        Ok(crds.kvs.iter().filter_map(prefix_of).collect())
-    }
-
-    /// Whether the resource has a record. Fails if that names a third cluster.
-    async fn check_record(&self, prefix: &str, is_from_main: bool) -> Result<bool, MoveError> {
-        let record = RangeRequest::new(KeyRange::key(placement_keys::record(self.storage_prefix, prefix)));
-        let fences = RangeRequest::new(KeyRange::prefix(placement_keys::fences(self.storage_prefix, prefix)));
-
-        let (records, fences) = if is_from_main {
-            (
-                self.source.range(record).await.map_err(Source)?,
-                self.target.range(fences).await.map_err(Target)?,
-            )
-        } else {
-            (
-                self.target.range(record).await.map_err(Target)?,
-                self.source.range(fences).await.map_err(Source)?,
-            )
-        };
-
-        let Some(record) = records.kvs.first() else { return Ok(false) };
-        if fences.kvs.iter().any(|fence| record.bytes() == Ok(&fence.key)) {
-            return Ok(true);
-        }
-        Err(MoveError::InThirdCluster(prefix.to_owned()))
     }
 }

@@ -145,7 +145,9 @@ impl Guard {
         loop {
             match (self.check_places(cluster).await, checks.get(cluster)) {
                 (Ok(None), DataCheck::Refused(_)) => return,
-                (Ok(None), _) => drop(checks.set(cluster, DataCheck::Passed)),
+                (Ok(None), _) => {
+                    checks.set(cluster, DataCheck::Passed);
+                }
                 (Ok(Some(hidden)), _) => refuse(&self.server, cluster, &hidden.to_string()),
                 // An outage changes no outcome.
                 (Err(_), DataCheck::Passed | DataCheck::Refused(_)) => {}

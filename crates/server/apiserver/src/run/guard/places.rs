@@ -1,19 +1,22 @@
 //! Finds built-in resources whose objects are not in the cluster that the flags name, and keeps the
 //! [records](pintle_catalog::storage_keys::place_keys) of their places.
-//!
-//! A cluster that has objects of a resource is its place, once their move is finished. One that has none is, unless the record
-//! names another cluster, or no record exists and the main cluster has objects.
 
 pub(super) use pintle_catalog::storage_keys::place_keys::HiddenObjects;
 
 use super::{read_key, value_of};
 use bytes::Bytes;
-use pintle_catalog::storage_keys::place_keys::{self, RecordedPlace};
+use pintle_catalog::storage_keys::place_keys::{self, Choice, Objects, Record, Records};
 use pintle_retry::is_line_due;
 use pintle_sources::Sources;
 use pintle_storage::{
-    ClusterIndex, Compare, KeyRange, KeyValue, Op, RangeRequest, Result, Storage, StorageClusters, Txn,
+    ClusterIndex, Compare, KeyRange, Op, RangeRequest, Result, Revision, Storage, StorageClusters, Txn,
 };
+
+/// The records of a cluster, and the revision at which they were read.
+struct ReadRecords {
+    records: Records,
+    revision: Revision,
+}
 
 /// Checks the resources that the flags put into `cluster`.
 ///
@@ -24,58 +27,79 @@ pub(super) async fn check(
     storage_prefix: &str,
     cluster: ClusterIndex,
 ) -> Result<Option<HiddenObjects>> {
+    let mut resources: Vec<_> = place_keys::checked_resources().collect();
+    resources.retain(|(_, prefix)| clusters.index_of(prefix) == cluster);
     let is_main = cluster == ClusterIndex::MAIN;
-    let resources =
-        || place_keys::checked_resources().filter(|(_, prefix)| clusters.index_of(prefix) == cluster);
-    if !is_main && resources().next().is_none() {
+    if !is_main && resources.is_empty() {
         return Ok(None);
     }
 
-    let (main, named) = (&**clusters.main(), &**clusters.get(cluster));
-    let all_records = KeyRange::prefix(place_keys::record(storage_prefix, ""));
-    let records = main.range(RangeRequest::new(all_records.clone())).await?.kvs;
-    if is_main && records.is_empty() {
-        return Ok(None);
-    }
-    let own_records =
-        if is_main { Vec::new() } else { named.range(RangeRequest::new(all_records)).await?.kvs };
-    let mark = read_key(named, place_keys::mark(storage_prefix)).await?;
+    let main = &**clusters.main();
+    let named = &**clusters.get(cluster);
+    loop {
+        let in_main = read_records(main, storage_prefix).await?;
+        let in_other = if is_main { None } else { Some(read_records(named, storage_prefix).await?) };
+        let in_named = in_other.as_ref().unwrap_or(&in_main);
+        let choice = Choice { main: &in_main.records, other: in_other.as_ref().map(|read| &read.records) };
 
-    let mut outdated = Vec::new();
-    for (resource, prefix) in resources().collect::<Vec<_>>() {
-        let key = place_keys::record(storage_prefix, prefix);
-        let mark = mark.as_ref().map(|kv| &value_of(kv)[..]);
-        let recorded = RecordedPlace::of(value_at(&own_records, &key), value_at(&records, &key), mark);
-        if recorded == RecordedPlace::Same || (is_main && recorded == RecordedPlace::None) {
+        let mut outdated = Vec::new();
+        for (resource, prefix) in resources.iter().filter(|(_, prefix)| !choice.is_settled(prefix)) {
+            let range = KeyRange::prefix(format!("{storage_prefix}{prefix}/"));
+            let objects = find_objects(main, named, &range).await?;
+            if let Some(hidden) = choice.hidden(resource.clone(), prefix, objects) {
+                return Ok(Some(hidden));
+            }
+            if matches!(objects, Objects::InNamed) {
+                outdated.push(place_keys::record(storage_prefix, prefix));
+            }
+        }
+        if outdated.is_empty() {
+            return Ok(None);
+        }
+
+        // The objects may be the first copies of a move that has begun since the records were read.
+        if read_records(named, storage_prefix).await?.records != in_named.records {
             continue;
         }
 
-        let objects = KeyRange::prefix(format!("{storage_prefix}{prefix}/"));
-        // Two lists of URLs may lead to one cluster. So an object only counts if it exists before and after the other read.
-        let in_main = first_key(main, &objects).await?;
-        if first_key(named, &objects).await?.is_some() {
-            if read_key(named, place_keys::moving(storage_prefix, prefix)).await?.is_some() {
-                return Ok(Some(HiddenObjects::Moving(resource)));
+        let updated = async {
+            write_unless_changed(named, &outdated, in_named.revision, Op::delete).await?;
+            if !is_main {
+                let record = Record::In(read_or_create_mark(named, storage_prefix).await?).to_string();
+                let put = |key| Op::put(key, record.clone());
+                write_unless_changed(main, &outdated, in_main.revision, put).await?;
             }
-            outdated.push(key);
-        } else if recorded == RecordedPlace::Other {
-            return Ok(Some(HiddenObjects::Elsewhere { resource, record: key }));
-        } else if in_main.is_some() && first_key(main, &objects).await? == in_main {
-            return Ok(Some(HiddenObjects::InMain(resource)));
+            Result::Ok(())
+        };
+        // A server must start on storage that is full, so that objects can be deleted.
+        if let Err(error) = updated.await
+            && is_line_due!(())
+        {
+            tracing::warn!(%cluster, %error, "places of resources not recorded; retrying");
         }
+        return Ok(None);
     }
-
-    // A server must start on storage that is full, so that objects can be deleted.
-    if let Err(error) = update_records(clusters, storage_prefix, cluster, outdated).await
-        && is_line_due!(())
-    {
-        tracing::warn!(%cluster, %error, "places of resources not recorded; retrying");
-    }
-    Ok(None)
 }
 
-fn value_at<'a>(records: &'a [KeyValue], key: &str) -> Option<&'a [u8]> {
-    records.iter().find(|record| record.key == key.as_bytes()).map(|record| &value_of(record)[..])
+async fn read_records(storage: &dyn Storage, storage_prefix: &str) -> Result<ReadRecords> {
+    let found = storage.range(RangeRequest::new(KeyRange::prefix(place_keys::all(storage_prefix)))).await?;
+    let mut records = Records::new(storage_prefix);
+    for kv in &found.kvs {
+        records.insert(&kv.key, value_of(kv));
+    }
+    Ok(ReadRecords { records, revision: found.revision })
+}
+
+async fn find_objects(main: &dyn Storage, named: &dyn Storage, range: &KeyRange) -> Result<Objects> {
+    // Two lists of URLs may lead to one cluster. So an object only counts if it exists before and after the other read.
+    let in_main = first_key(main, range).await?;
+    if first_key(named, range).await?.is_some() {
+        return Ok(Objects::InNamed);
+    }
+    if in_main.is_some() && first_key(main, range).await? == in_main {
+        return Ok(Objects::OnlyInMain);
+    }
+    Ok(Objects::InNeither)
 }
 
 async fn first_key(storage: &dyn Storage, range: &KeyRange) -> Result<Option<Bytes>> {
@@ -83,34 +107,28 @@ async fn first_key(storage: &dyn Storage, range: &KeyRange) -> Result<Option<Byt
     Ok(found.kvs.into_iter().next().map(|kv| kv.key))
 }
 
-/// Makes these records name `cluster`.
-async fn update_records(
-    clusters: &StorageClusters,
-    storage_prefix: &str,
-    cluster: ClusterIndex,
-    records: Vec<String>,
+/// Writes the records, unless one of them has changed after `read_at`. It may be the lock of a move now, which the next
+/// check finds.
+async fn write_unless_changed(
+    storage: &dyn Storage,
+    records: &[String],
+    read_at: Revision,
+    write: impl Fn(String) -> Op,
 ) -> Result<()> {
-    if records.is_empty() {
-        return Ok(());
+    let mut txn = Txn::new();
+    for key in records {
+        txn = txn.when(Compare::not_written_after(KeyRange::key(key.clone()), read_at));
+        txn = txn.then(write(key.clone()));
     }
-
-    let named = &**clusters.get(cluster);
-    let success = records.iter().cloned().map(Op::delete).collect();
-    named.txn(Txn { success, ..Txn::new() }).await?;
-
-    if cluster != ClusterIndex::MAIN {
-        let mark = read_or_create_mark(named, storage_prefix).await?;
-        let success = records.into_iter().map(|record| Op::put(record, mark.clone())).collect();
-        clusters.main().txn(Txn { success, ..Txn::new() }).await?;
-    }
+    storage.txn(txn).await?;
     Ok(())
 }
 
-async fn read_or_create_mark(storage: &dyn Storage, storage_prefix: &str) -> Result<Bytes> {
+async fn read_or_create_mark(storage: &dyn Storage, storage_prefix: &str) -> Result<String> {
     let key = place_keys::mark(storage_prefix);
     loop {
         if let Some(mark) = read_key(storage, key.clone()).await? {
-            return Ok(value_of(&mark).clone());
+            return Ok(String::from_utf8_lossy(value_of(&mark)).into_owned());
         }
         let create = Op::put(key.clone(), Sources.uuid().to_string());
         storage.txn(Txn::new().when(Compare::absent(key.clone())).then(create)).await?;

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const SECRET: &str = r#"{"metadata":{"name":"db"}}"#;
 const SECRET_KEY: &str = "/registry/secrets/default/db";
-const MOVING_KEY: &str = "/registry/pintle-mark/moving/secrets";
+const RECORD_KEY: &str = "/registry/pintle-places/secrets";
 const VERSION_KEY: &str = "/registry/pintle-version/cluster";
 /// Longer than any key of a server lives, and than the record of the version needs.
 const MINUTE: Duration = Duration::from_secs(60);
@@ -42,16 +42,38 @@ async fn override_without_a_move_is_refused_until_the_move_is_finished() {
     assert_eq!(second.revision().await.unwrap().get(), 1);
 
     let copy = Op::put(SECRET_KEY, cluster.stored(SECRET_KEY).await);
-    second.txn(Txn::new().then(Op::put(MOVING_KEY, "")).then(copy)).await.unwrap();
+    second.txn(Txn::new().then(Op::put(RECORD_KEY, "arriving 1")).then(copy)).await.unwrap();
     assert_refuses(&server, "is not finished").await;
 
-    write(&*second, Op::delete(MOVING_KEY)).await;
+    write(&*second, Op::delete(RECORD_KEY)).await;
     sleep(MINUTE).await;
     server.ok("DELETE", &format!("{SECRETS}/db"), "").await;
 
     // The original is a stale copy now.
     sleep(MINUTE).await;
     assert!(server.ok("GET", SECRETS, "").await.items_at(&["items"]).is_empty());
+}
+
+#[tokio::test(start_paused = true, flavor = "local")]
+async fn lock_of_a_move_is_obeyed_in_the_main_cluster_and_in_the_recorded_one() {
+    let cluster = Cluster::new();
+    let second = Arc::new(Memory::new());
+
+    for (storage, prefix) in [(&*cluster.storage as &dyn Storage, "deployments"), (&*second, "secrets")] {
+        let server = cluster.spawn_with_override(&second, &[prefix]);
+        server.until("/readyz", 200).await;
+        server.ok("POST", SECRETS, SECRET).await;
+
+        for lock in ["leaving 1", "arriving 1"] {
+            sleep(MINUTE).await;
+            write(storage, Op::put(RECORD_KEY, lock)).await;
+            assert_refuses(&server, "is not finished").await;
+            write(storage, Op::delete(RECORD_KEY)).await;
+        }
+        sleep(MINUTE).await;
+        server.ok("DELETE", &format!("{SECRETS}/db"), "").await;
+        server.stop().await;
+    }
 }
 
 #[tokio::test(start_paused = true, flavor = "local")]
@@ -73,7 +95,7 @@ async fn dropped_entry_and_emptied_cluster_are_refused_once_the_resource_has_had
 
     let without_entry = cluster.spawn(cluster.config(1));
     assert_refuses(&without_entry, "pintle ctl del /registry/pintle-places/secrets").await;
-    write(&*cluster.storage, Op::delete("/registry/pintle-places/secrets")).await;
+    write(&*cluster.storage, Op::delete(RECORD_KEY)).await;
     sleep(MINUTE).await;
     without_entry.ok("POST", SECRETS, SECRET).await;
 }
@@ -81,7 +103,8 @@ async fn dropped_entry_and_emptied_cluster_are_refused_once_the_resource_has_had
 #[tokio::test(start_paused = true, flavor = "local")]
 async fn old_flags_are_refused_after_a_move_between_two_other_clusters() {
     let cluster = Cluster::new();
-    let (second, third) = (Arc::new(Memory::new()), Arc::new(Memory::new()));
+    let second = Arc::new(Memory::new());
+    let third = Arc::new(Memory::new());
     let first = cluster.spawn_with_override(&second, &["secrets"]);
     first.until("/readyz", 200).await;
     first.ok("POST", SECRETS, SECRET).await;
@@ -90,7 +113,7 @@ async fn old_flags_are_refused_after_a_move_between_two_other_clusters() {
     let secret = second.range(RangeRequest::new(KeyRange::key(SECRET_KEY))).await.unwrap().kvs.remove(0);
     write(&*third, Op::put(SECRET_KEY, secret.bytes().unwrap().clone())).await;
     write(&*second, Op::delete(SECRET_KEY)).await;
-    write(&*second, Op::put("/registry/pintle-places/secrets", "moved")).await;
+    write(&*second, Op::put(RECORD_KEY, "moved 1")).await;
 
     let with_old_flags = cluster.spawn_with_override(&second, &["secrets"]);
     assert_refuses(&with_old_flags, "the objects of /secrets were in another storage cluster").await;

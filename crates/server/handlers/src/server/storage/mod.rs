@@ -9,7 +9,7 @@ pub use data_checks::{DataCheck, DataChecks};
 pub use history::History;
 
 use parking_lot::RwLock;
-use pintle_catalog::storage_keys::place_keys::{MARK, PLACES};
+use pintle_catalog::storage_keys::place_keys::PLACES;
 use pintle_catalog::storage_keys::placement_keys::{FENCES, RECORDS};
 use pintle_catalog::storage_keys::{AUTHORS, MASTER_LEASES, PEER_LEASES, RANGES, REVOCATIONS, VERSION};
 use pintle_config::ExpiryConfig;
@@ -22,8 +22,8 @@ use tokio::sync::watch;
 
 /// Keys that API servers keep for themselves: their addresses, allocated node ports and ClusterIPs, the
 /// places of resources, the users of writes, revocation lists, and the Kubernetes version.
-pub const SERVER_PREFIXES: [&str; 10] =
-    [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES, PLACES, MARK, AUTHORS, REVOCATIONS, VERSION];
+pub const SERVER_PREFIXES: [&str; 9] =
+    [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES, PLACES, AUTHORS, REVOCATIONS, VERSION];
 
 /// The storage clusters, with their watch cache, encryption and health.
 pub struct ServerStorage {
