@@ -77,7 +77,7 @@ impl Step {
 
 /// Lines of all code blocks between a heading of a page and the next one.
 pub fn commands(page: &str, heading: &str) -> Vec<String> {
-    blocks(page, heading).iter().flat_map(|block| block.lines()).map(str::to_owned).collect()
+    blocks(page, heading).iter().flat_map(|block| block.lines()).map(|line| line.trim().to_owned()).collect()
 }
 
 /// The code blocks between a heading and the next one. Panics if the page has gained or lost one.
@@ -101,11 +101,7 @@ fn blocks(page: &str, heading: &str) -> Vec<String> {
     let section = rest.split("\n\n").take_while(|paragraph| !paragraph.starts_with('#'));
     let code = all_blocks(&section.collect::<Vec<_>>().join("\n\n"));
     let shell_code = code.iter().filter(|block| block.language == "sh");
-    let blocks: Vec<_> = shell_code.map(|block| without_indentation(&block.text)).collect();
+    let blocks: Vec<_> = shell_code.map(|block| block.text.clone()).collect();
     assert!(!blocks.is_empty(), "{heading:?} in {page} has no commands");
     blocks
-}
-
-fn without_indentation(block: &str) -> String {
-    block.lines().map(str::trim).collect::<Vec<_>>().join("\n")
 }

@@ -52,6 +52,12 @@ pub(super) async fn run(cluster: &Cluster) {
     release.write("restored").await;
     assert_eq!(release.read().await, "restored");
     release.run("helm test pintle --namespace pintle").await;
+
+    step("Cancelling the restore");
+    let [cancel] = manual::code_blocks(PAGE, "Cancel a restore");
+    release.run(&cancel).await;
+    release.wait_until_ready().await;
+    assert_eq!(release.read().await, "lost");
 }
 
 async fn create_volumes(cluster: &Cluster) {
