@@ -47,7 +47,7 @@ fn check_places(
         } else {
             Objects::InNeither
         };
-        if let Some(hidden) = choice.hidden(resource, prefix, objects) {
+        if let Err(hidden) = choice.judge(resource, prefix, objects) {
             report.error(Area::Storage, hidden, "until then, Pintle would respond with 503");
         }
     }

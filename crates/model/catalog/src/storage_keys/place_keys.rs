@@ -37,11 +37,11 @@ pub fn checked_resources() -> impl Iterator<Item = (OverriddenResource, &'static
 ///
 /// ```text
 /// source   leaving ─────────────────────────► moved, as it deletes the objects
-/// target           ► arriving ► the copies ──────────► no record
+/// target           ► arriving ► the copies ──────────► arrived
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// The cluster with this mark has had objects. API servers write this into the main cluster.
+    /// The cluster with this mark has had objects. API servers write this into that cluster, and into the main one.
     In(String),
     /// A move has locked the resource, and this cluster still has all objects.
     Leaving(String),
@@ -49,12 +49,15 @@ pub enum Record {
     Arriving(String),
     /// A move has taken the objects from this cluster.
     Moved(String),
+    /// A move has brought the objects to this cluster, and no API server has seen that yet. There may have been none.
+    Arrived,
 }
 
 impl Record {
-    /// A value that no release has written is the mark of no cluster, so it confirms no place.
+    /// Any other value, such as `given-up`, is the mark of no cluster: it says only that the objects may be elsewhere.
     fn parse(value: &str) -> Record {
         match value.split_once(' ') {
+            None if value == "arrived" => Record::Arrived,
             Some(("leaving", id)) => Record::Leaving(id.to_owned()),
             Some(("arriving", id)) => Record::Arriving(id.to_owned()),
             Some(("moved", id)) => Record::Moved(id.to_owned()),
@@ -70,6 +73,7 @@ impl fmt::Display for Record {
             Record::Leaving(id) => write!(f, "leaving {id}"),
             Record::Arriving(id) => write!(f, "arriving {id}"),
             Record::Moved(id) => write!(f, "moved {id}"),
+            Record::Arrived => write!(f, "arrived"),
         }
     }
 }
@@ -97,16 +101,13 @@ impl Records {
         self.values.get(record(&self.storage_prefix, prefix).as_bytes()).map(|value| Record::parse(value))
     }
 
-    /// The mark of this cluster, once an API server has given it one.
-    pub fn mark(&self) -> Option<&str> {
-        self.values.get(mark(&self.storage_prefix).as_bytes()).map(String::as_str)
-    }
-
-    /// Whether the record in `main` names this cluster, and no move has touched the resource here since. The main cluster
-    /// knows nothing of a move between two others.
-    pub fn is_named_by(&self, main: &Records, prefix: &str) -> bool {
-        let Some(mark) = self.mark() else { return false };
-        self.get(prefix).or_else(|| main.get(prefix)) == Some(Record::In(mark.to_owned()))
+    /// Whether this cluster's own record says that it is the place of a resource, with or without objects.
+    pub fn is_place_of(&self, prefix: &str) -> bool {
+        match self.get(prefix) {
+            Some(Record::In(named)) => self.values.get(mark(&self.storage_prefix).as_bytes()) == Some(&named),
+            Some(Record::Leaving(_) | Record::Arrived) => true,
+            Some(Record::Arriving(_) | Record::Moved(_)) | None => false,
+        }
     }
 }
 
@@ -134,37 +135,51 @@ impl Choice<'_> {
     /// Whether the records alone confirm the choice, so that no object has to be read. Objects in other clusters are then
     /// stale copies.
     pub fn is_settled(self, prefix: &str) -> bool {
-        match self.other {
-            None => self.main.get(prefix).is_none(),
-            Some(other) => other.is_named_by(self.main, prefix),
+        match (self.other, self.main.get(prefix)) {
+            (None, in_main) => in_main.is_none(),
+            (Some(other), in_main @ Some(Record::In(_))) => {
+                other.is_place_of(prefix) && other.get(prefix) == in_main
+            }
+            (Some(_), _) => false,
         }
     }
 
     /// Judges a choice that is not [settled](Self::is_settled). No cluster is the place during a move. Otherwise one with
-    /// objects is, and one without only if nothing points to another.
-    pub fn hidden(
+    /// objects is, or the target of the last move, or any cluster if nothing points to another.
+    ///
+    /// # Errors
+    /// Why a server must not serve the resource from the named cluster.
+    pub fn judge(
         self,
         resource: OverriddenResource,
         prefix: &str,
         objects: Objects,
-    ) -> Option<HiddenObjects> {
-        let clusters = self.other.into_iter().chain([self.main]);
-        let records: Vec<Record> = clusters.filter_map(|records| records.get(prefix)).collect();
+    ) -> Result<Place, HiddenObjects> {
+        let own = self.other.unwrap_or(self.main).get(prefix);
         let record = record(&self.main.storage_prefix, prefix);
 
-        if records.iter().any(|found| matches!(found, Record::Leaving(_))) {
-            return Some(HiddenObjects::Leaving { resource, record });
-        }
-        if records.iter().any(|found| matches!(found, Record::Arriving(_))) {
-            return Some(HiddenObjects::Arriving { resource, record });
-        }
-        match objects {
-            Objects::InNamed => None,
-            _ if !records.is_empty() => Some(HiddenObjects::Elsewhere { resource, record }),
-            Objects::OnlyInMain => Some(HiddenObjects::InMain(resource)),
-            Objects::InNeither => None,
+        match (own, self.main.get(prefix), objects) {
+            (Some(Record::Leaving(_)), ..) | (_, Some(Record::Leaving(_)), _) => {
+                Err(HiddenObjects::Leaving { resource, record })
+            }
+            (Some(Record::Arriving(_)), ..) | (_, Some(Record::Arriving(_)), _) => {
+                Err(HiddenObjects::Arriving { resource, record })
+            }
+            (Some(Record::Arrived), ..) | (.., Objects::InNamed) => Ok(Place::ToRecord),
+            (None, None | Some(Record::Arrived), Objects::OnlyInMain) => Err(HiddenObjects::InMain(resource)),
+            (None, None, Objects::InNeither) => Ok(Place::Unused),
+            _ => Err(HiddenObjects::Elsewhere { resource, record }),
         }
     }
+}
+
+/// A cluster from which a resource may be served, although the records don't say so yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// It is the place of the objects.
+    ToRecord,
+    /// The resource has never had objects, so the flags may still change freely.
+    Unused,
 }
 
 /// Objects that a server would report as deleted, because the cluster that its flags name lacks them.
@@ -191,7 +206,7 @@ pub enum HiddenObjects {
     #[error(
         "the move of {resource} to another storage cluster is not finished, so its target may lack objects; wait for \
          `pintle ctl move-resources`, or run it again. If that move was given up, or its source is lost, delete the copies \
-         that are not needed in its target, and run `pintle ctl del {record}` there"
+         that are not needed in its target, and run `pintle ctl put {record} given-up` there"
     )]
     Arriving {
         /// The resource, as an entry names it.

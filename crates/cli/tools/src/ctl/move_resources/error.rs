@@ -30,13 +30,13 @@ pub enum MoveError {
     OtherObject(String),
     #[error(
         "the cluster of --endpoints is the target of an unfinished move, and may lack objects\nhelp: run that move \
-         again; if its source is lost, run `pintle ctl del {0}` on the cluster of --endpoints"
+         again; if its source is lost, run `pintle ctl put {0} given-up` on the cluster of --endpoints"
     )]
     SourceIsLocked(String),
     #[error(
         "the cluster of --to is locked by an unfinished move from which this one can't go on\nhelp: if that was another \
          move, run it again. If it was given up, or objects were written to its source since, its copies are stale: delete \
-         them in the cluster of --to, and run `pintle ctl del {0}` there"
+         them in the cluster of --to, and run `pintle ctl put {0} given-up` there"
     )]
     TargetIsLocked(String),
     #[error(
@@ -47,7 +47,7 @@ pub enum MoveError {
     FarBehind(u64),
     #[error(
         "the cluster of --endpoints has changed during the move, so no object was deleted there\nhelp: stop the API \
-         servers that still use it; delete the copies at --to unless it serves them; then run the command again"
+         servers that still use it, and run the command again; it says what to do with the copies"
     )]
     SourceChanged,
     #[error(

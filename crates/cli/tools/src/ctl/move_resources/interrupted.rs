@@ -4,7 +4,7 @@
 use super::error::MoveError;
 use super::resource;
 use super::transfer::Transfer;
-use pintle_catalog::storage_keys::place_keys::{self, Choice, Objects, Records};
+use pintle_catalog::storage_keys::place_keys::{self, Choice, Objects, Record, Records};
 use pintle_storage::memory::{Memory, TxnHook};
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Storage, Txn, TxnResponse};
 use proptest::prelude::*;
@@ -23,6 +23,8 @@ const ALL_WRITES: i64 = 20;
 enum Step {
     /// The command ends after this many writes.
     Move { source: usize, target: usize, merges: bool, writes: i64 },
+    /// An operator gives up the move from one cluster to another as the manual says, if it is unfinished.
+    GiveUp { source: usize, target: usize },
     /// A server whose flags name the cluster writes or deletes an object, unless it refuses.
     Serve { cluster: usize, name: u8, value: Option<u8> },
 }
@@ -38,7 +40,9 @@ fn step() -> impl Strategy<Value = Step> {
     );
     let requests = (0..3_usize, 0..2_u8, any::<Option<u8>>())
         .prop_map(|(cluster, name, value)| Step::Serve { cluster, name, value });
-    prop_oneof![moves, requests]
+    let give_ups = (0..3_usize, 1..3_usize)
+        .prop_map(|(source, distance)| Step::GiveUp { source, target: (source + distance) % 3 });
+    prop_oneof![moves, give_ups, requests]
 }
 
 proptest! {
@@ -52,6 +56,20 @@ proptest! {
                 world.assert_no_wrong_list().await;
             }
         });
+    }
+}
+
+#[tokio::test]
+async fn emptied_resource_is_served_from_the_target_of_each_move() {
+    let mut world = World::new().await;
+    world.run_move(MAIN, 1, false, ALL_WRITES).await.unwrap();
+    for name in 0..2 {
+        world.take(Step::Serve { cluster: 1, name, value: None }).await;
+    }
+
+    for (source, target) in [(1, 2), (2, MAIN)] {
+        world.run_move(source, target, false, ALL_WRITES).await.unwrap();
+        assert_eq!(world.listed(target).await, Some(BTreeMap::new()));
     }
 }
 
@@ -92,6 +110,16 @@ impl World {
         match step {
             Step::Move { source, target, merges, writes } => {
                 let _may_be_refused = self.run_move(source, target, merges, writes).await;
+            }
+            Step::GiveUp { source, target } => {
+                let record = place_keys::record(STORAGE_PREFIX, PREFIX);
+                if let Some(Record::Leaving(id)) = self.records(source).await.get(PREFIX)
+                    && self.records(target).await.get(PREFIX) == Some(Record::Arriving(id))
+                {
+                    self.write(source, Op::delete(record.clone())).await;
+                    self.write(target, Op::delete_range(KeyRange::prefix(OBJECTS))).await;
+                    self.write(target, Op::put(record, "given-up")).await;
+                }
             }
             Step::Serve { cluster, name, value } => {
                 if self.listed(cluster).await.is_none() {
@@ -151,21 +179,24 @@ impl World {
             (true, false) => Objects::OnlyInMain,
             (true, true) => Objects::InNeither,
         };
-        let hidden = choice.hidden(resource("apps/deployments").unwrap(), PREFIX, objects);
-        (choice.is_settled(PREFIX) || hidden.is_none()).then_some(listed)
+        let place = choice.judge(resource("apps/deployments").unwrap(), PREFIX, objects);
+        (choice.is_settled(PREFIX) || place.is_ok()).then_some(listed)
     }
 
-    /// Writes what a server writes once it has found objects.
+    /// Writes what a server writes once it has found the place.
     async fn record_place(&self, cluster: usize) {
-        if self.read(cluster, OBJECTS).await.is_empty() {
+        let has_arrived = self.records(cluster).await.get(PREFIX) == Some(Record::Arrived);
+        if !has_arrived && self.read(cluster, OBJECTS).await.is_empty() {
             return;
         }
 
         let record = place_keys::record(STORAGE_PREFIX, PREFIX);
-        self.write(cluster, Op::delete(record.clone())).await;
-        if cluster != MAIN {
-            self.write(cluster, Op::put(place_keys::mark(STORAGE_PREFIX), cluster.to_string())).await;
-            self.write(MAIN, Op::put(record, cluster.to_string())).await;
+        if cluster == MAIN {
+            return self.write(MAIN, Op::delete(record)).await;
+        }
+        self.write(cluster, Op::put(place_keys::mark(STORAGE_PREFIX), cluster.to_string())).await;
+        for recording in [MAIN, cluster] {
+            self.write(recording, Op::put(record.clone(), cluster.to_string())).await;
         }
     }
 

@@ -56,15 +56,12 @@ impl Transfer<'_> {
                 (_, Some(Record::Leaving(_) | Record::Arriving(_))) => {
                     return Err(MoveError::TargetIsLocked(self.record(prefix)));
                 }
-                (own, _) => {
-                    let is_place = matches!(own, Some(Record::Leaving(_)))
-                        || in_source.is_named_by(&in_target, prefix)
-                        || count(self.source, &self.range(prefix)).await.map_err(Source)? > 0;
-                    if !is_place {
-                        continue;
-                    }
+                _ if in_source.is_place_of(prefix)
+                    || count(self.source, &self.range(prefix)).await.map_err(Source)? > 0 =>
+                {
                     Stage::New(Sources.uuid().to_string())
                 }
+                _ => continue,
             };
             stages.insert(prefix, stage);
         }
@@ -87,8 +84,8 @@ impl Transfer<'_> {
 
     /// Makes the target the place of the resources.
     pub(super) async fn unlock_target(&self, stages: &Stages) -> Result<(), MoveError> {
-        let deletes = stages.keys().map(|prefix| Op::delete(self.record(prefix))).collect();
-        write_all(self.target, deletes).await.map_err(Target)
+        let puts = stages.keys().map(|prefix| Op::put(self.record(prefix), Record::Arrived.to_string()));
+        write_all(self.target, puts.collect()).await.map_err(Target)
     }
 
     /// Key of the record of a resource.

@@ -83,7 +83,7 @@ pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -
 
     outln!("moved {} objects to {to}", moved.copied);
     if moved.present > 0 {
-        outln!("{} more existed there already, so their originals were only deleted", moved.present);
+        outln!("{} more were there already, from an earlier run or from API servers", moved.present);
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 const LEASE: &str = "/registry/leases/n/a";
+const ARRIVED: &str = "/registry/pintle-places/deployments=arrived";
 const SERVER_KEY: &str = "/registry/masterleases/10.0.0.1";
 
 fn transfer<'a>(source: &'a dyn Storage, target: &'a dyn Storage) -> Transfer<'a> {
@@ -66,21 +67,15 @@ async fn objects_move_with_higher_revisions_and_without_history() {
 }
 
 #[tokio::test]
-async fn move_to_the_main_cluster_deletes_the_record_of_a_resource_without_objects() {
+async fn resource_without_objects_is_moved_only_from_its_place() {
     let second = Memory::new();
-    let main = Memory::new();
-    for prefix in ["deployments", "pods"] {
-        put(&main, &format!("/registry/pintle-places/{prefix}"), "mark").await;
-    }
-    let apps = [resource("apps/*").unwrap()];
-
-    // The objects may be in the cluster that has this mark.
-    Transfer::new(&second, &main, "/registry/", &apps).run().await.unwrap();
-    assert_eq!(contents(&main).await.len(), 2);
-
+    let third = Memory::new();
     put(&second, "/registry/pintle-places/cluster", "mark").await;
-    Transfer::new(&second, &main, "/registry/", &apps).run().await.unwrap();
-    assert_eq!(contents(&main).await, ["/registry/pintle-places/pods=mark"]);
+    put(&second, "/registry/pintle-places/deployments", "mark").await;
+    put(&second, "/registry/pintle-places/daemonsets", "moved 1").await;
+
+    Transfer::new(&second, &third, "/registry/", &[resource("apps/*").unwrap()]).run().await.unwrap();
+    assert_eq!(contents(&third).await, ["/registry/pintle-places/deployments=arrived"]);
 }
 
 #[tokio::test]
@@ -97,7 +92,7 @@ async fn source_keeps_a_record_of_the_objects_until_they_are_back() {
             left.len() == 1 && left[0].starts_with("/registry/pintle-places/deployments=moved "),
             "{left:?}"
         );
-        assert_eq!(contents(target).await, ["/registry/deployments/n/a=1"]);
+        assert_eq!(contents(target).await, ["/registry/deployments/n/a=1", ARRIVED]);
     }
 }
 
@@ -118,9 +113,12 @@ async fn merge_does_not_keep_the_stale_copy_of_an_unfinished_one() {
     let merge = Transfer { merges: true, ..Transfer::new(&source, &target, "/registry/", &apps) };
     assert_eq!(merge.run().await, Err(MoveError::TargetIsLocked(RECORD.to_owned())));
 
-    target.txn(Txn::new().then(Op::delete(COPIED)).then(Op::delete(RECORD))).await.unwrap();
+    target.txn(Txn::new().then(Op::delete(COPIED)).then(Op::put(RECORD, "given-up"))).await.unwrap();
     merge.run().await.unwrap();
-    assert_eq!(contents(&target).await, [&format!("{COPIED}=new"), "/registry/deployments/n/own=own"]);
+    assert_eq!(
+        contents(&target).await,
+        [&format!("{COPIED}=new"), "/registry/deployments/n/own=own", ARRIVED]
+    );
 }
 
 #[tokio::test]
@@ -129,7 +127,7 @@ async fn move_of_an_emptied_resource_does_not_bring_back_stale_copies() {
     let second = Memory::new();
     let main = Memory::new();
     put(&second, "/registry/pintle-places/cluster", "mark").await;
-    put(&main, "/registry/pintle-places/deployments", "mark").await;
+    put(&second, "/registry/pintle-places/deployments", "mark").await;
     put(&main, STALE, "1").await;
 
     let apps = [resource("apps/deployments").unwrap()];

@@ -5,7 +5,7 @@ pub(super) use pintle_catalog::storage_keys::place_keys::HiddenObjects;
 
 use super::{read_key, value_of};
 use bytes::Bytes;
-use pintle_catalog::storage_keys::place_keys::{self, Choice, Objects, Record, Records};
+use pintle_catalog::storage_keys::place_keys::{self, Choice, Objects, Place, Record, Records};
 use pintle_retry::is_line_due;
 use pintle_sources::Sources;
 use pintle_storage::{
@@ -46,11 +46,10 @@ pub(super) async fn check(
         for (resource, prefix) in resources.iter().filter(|(_, prefix)| !choice.is_settled(prefix)) {
             let range = KeyRange::prefix(format!("{storage_prefix}{prefix}/"));
             let objects = find_objects(main, named, &range).await?;
-            if let Some(hidden) = choice.hidden(resource.clone(), prefix, objects) {
-                return Ok(Some(hidden));
-            }
-            if matches!(objects, Objects::InNamed) {
-                outdated.push(place_keys::record(storage_prefix, prefix));
+            match choice.judge(resource.clone(), prefix, objects) {
+                Ok(Place::ToRecord) => outdated.push(place_keys::record(storage_prefix, prefix)),
+                Ok(Place::Unused) => {}
+                Err(hidden) => return Ok(Some(hidden)),
             }
         }
         if outdated.is_empty() {
@@ -63,13 +62,14 @@ pub(super) async fn check(
         }
 
         let updated = async {
-            write_unless_changed(named, &outdated, in_named.revision, Op::delete).await?;
-            if !is_main {
-                let record = Record::In(read_or_create_mark(named, storage_prefix).await?).to_string();
-                let put = |key| Op::put(key, record.clone());
-                write_unless_changed(main, &outdated, in_main.revision, put).await?;
+            if is_main {
+                return write_unless_changed(main, &outdated, in_main.revision, Op::delete).await;
             }
-            Result::Ok(())
+            let record = Record::In(read_or_create_mark(named, storage_prefix).await?).to_string();
+            let put = |key| Op::put(key, record.clone());
+            // The main cluster first: its record protects the objects, and the target of a move stays the place until then.
+            write_unless_changed(main, &outdated, in_main.revision, put).await?;
+            write_unless_changed(named, &outdated, in_named.revision, put).await
         };
         // A server must start on storage that is full, so that objects can be deleted.
         if let Err(error) = updated.await
