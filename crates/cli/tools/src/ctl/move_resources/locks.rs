@@ -1,5 +1,5 @@
 //! A move locks each built-in resource in both clusters until it ends. API servers refuse a locked resource, so nobody lists a
-//! part of the objects, and no copy becomes stale. Only the same move goes on from a lock.
+//! part of the objects, and no copy becomes stale. Only the same move can use a locked target.
 //!
 //! The locks are [records](pintle_catalog::storage_keys::place_keys::Record).
 
