@@ -1,7 +1,7 @@
 //! What a request notes although it is not traced. If it fails, this decides who may see its error.
 
 use super::record::{SOURCES_MAX, Secrecy};
-use super::{ObjectRef, Trace};
+use super::{ObjectRef, RecordedStep, Trace, Verdict};
 
 /// The user of a request that is not traced, and the objects that its error may quote.
 #[derive(Debug, Default)]
@@ -11,6 +11,8 @@ pub(crate) struct Outline {
     pub(super) written: Option<(ObjectRef, Secrecy)>,
     quoted: Vec<ObjectRef>,
     pub(crate) is_forbidden: bool,
+    /// Stage and name of the policy or webhook that has rejected the request.
+    pub(super) rejection: Option<(&'static str, String)>,
 }
 
 impl Outline {
@@ -21,7 +23,7 @@ impl Outline {
         }
     }
 
-    /// A trace without steps, which hides what a trace of the whole request would hide.
+    /// A trace without other steps than a rejection, which hides what a trace of the whole request would hide.
     pub(crate) fn to_trace(&self) -> Trace {
         let mut trace = Trace::default();
         trace.is_outline = true;
@@ -32,6 +34,17 @@ impl Outline {
         }
         for object in &self.quoted {
             trace.add_quoted(object.clone());
+        }
+        if let Some((stage, name)) = self.rejection.clone() {
+            let verdict = Some(Verdict::Rejected);
+            trace.add_step(RecordedStep {
+                stage,
+                name,
+                verdict,
+                time: None,
+                notes: Vec::new(),
+                change: None,
+            });
         }
         trace
     }

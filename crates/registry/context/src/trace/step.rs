@@ -119,6 +119,13 @@ impl<'a> Tracer<'a> {
         }
     }
 
+    /// Names what has rejected a request that is not traced. The message may be hidden, as for a Secret, and the name never is.
+    pub fn rejected_by(self, stage: &'static str, name: impl Display) {
+        if let (None, Some(outline)) = (self.trace, self.outline) {
+            outline.lock().rejection.get_or_insert_with(|| (stage, bounded(&name, NAME_MAX)));
+        }
+    }
+
     /// Position after the steps so far, for [`rewind`](Self::rewind).
     pub fn position(self) -> usize {
         self.trace.map_or(0, |trace| trace.lock().steps.len())

@@ -232,6 +232,16 @@ fn outline_hides_what_a_trace_hides() {
 }
 
 #[test]
+fn outline_of_a_secret_names_what_has_rejected_it() {
+    let stages = Stages::default();
+    stages.tracer().writes(object("", "secrets"), "");
+    stages.tracer().rejected_by("validating admission", "policy no-passwords");
+
+    let trace = stages.outlined().take_trace().unwrap();
+    assert_eq!(Vec::from_iter(trace.steps.iter().map(|step| step.name.as_str())), ["policy no-passwords"]);
+}
+
+#[test]
 fn floods_displace_no_rare_failure() {
     let traces = Traces::default();
     let fail = |code, user: &str| {

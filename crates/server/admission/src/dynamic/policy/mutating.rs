@@ -28,6 +28,7 @@ struct Errors(Vec<Denial>);
 
 #[derive(Clone)]
 struct Denial {
+    policy: String,
     reason: Reason,
     message: String,
 }
@@ -197,11 +198,16 @@ impl Errors {
             Some(binding) => format!("'{}' with binding '{}'", policy.name, binding.name),
             None => format!("{:?}", policy.name),
         };
-        self.0.push(Denial { reason, message: format!("policy {who} denied request: {why}") });
+        self.0.push(Denial {
+            policy: policy.name.to_string(),
+            reason,
+            message: format!("policy {who} denied request: {why}"),
+        });
     }
 
     fn into_result(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
-        let Some(Denial { reason, message }) = self.0.first().cloned() else { return Ok(()) };
+        let Some(Denial { policy, reason, message }) = self.0.first().cloned() else { return Ok(()) };
+        context.request.trace.rejected_by(MUTATING_STAGE, format_args!("policy {policy}"));
 
         let mut status = context.request.attributes.forbid(context.object(), "").status;
         let causes = self.0.into_iter().map(|Denial { message, .. }| Cause {

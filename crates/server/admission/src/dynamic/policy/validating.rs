@@ -66,8 +66,8 @@ struct Failure {
 /// What the invocations of a request have found so far.
 #[derive(Default)]
 struct Verdict<'a> {
-    /// Reason and message of the first denial, which is the one that the client gets.
-    denial: Option<(Reason, String)>,
+    /// Policy, reason and message of the first denial, which is the one that the client gets.
+    denial: Option<(String, Reason, String)>,
     /// Distinct values of each audit annotation.
     annotations: BTreeMap<&'a Str, Vec<String>>,
     /// Entries of the failures whose binding has the action `Audit`.
@@ -336,7 +336,7 @@ impl<'a> Verdict<'a> {
         let binding = binding.map(|binding| format!(" with binding '{}'", binding.name)).unwrap_or_default();
         let message =
             format!("ValidatingAdmissionPolicy '{}'{binding} denied request: {message}", policy.name);
-        self.denial = Some((reason, message));
+        self.denial = Some((policy.name.to_string(), reason, message));
     }
 
     fn conclude(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
@@ -349,7 +349,8 @@ impl<'a> Verdict<'a> {
             context.request.annotations.add(key, || String::from_utf8_lossy(&to_json(&entries)).into_owned());
         }
 
-        let Some((reason, message)) = self.denial else { return Ok(()) };
+        let Some((policy, reason, message)) = self.denial else { return Ok(()) };
+        context.request.trace.rejected_by(VALIDATING_STAGE, format_args!("policy {policy}"));
         let mut status = context.request.attributes.forbid(context.object(), &message).status;
         status.details.get_or_insert_default().causes.push(Cause {
             reason: Str::new(),

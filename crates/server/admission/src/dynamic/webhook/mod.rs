@@ -124,8 +124,18 @@ impl Webhook {
 
     /// Begins its step in the trace of a request.
     fn step<'a>(&self, request: &AdmissionRequest<'a>) -> Step<'a> {
-        let stage = if self.is_mutating { MUTATING_STAGE } else { VALIDATING_STAGE };
-        request.trace.step(stage, format_args!("webhook {} of {}", self.name, self.configuration))
+        request.trace.step(self.stage(), format_args!("webhook {} of {}", self.name, self.configuration))
+    }
+
+    /// Names it in the outline of a request that it has rejected.
+    fn note_rejection(&self, request: &AdmissionRequest<'_>) {
+        request
+            .trace
+            .rejected_by(self.stage(), format_args!("webhook {} of {}", self.name, self.configuration));
+    }
+
+    fn stage(&self) -> &'static str {
+        if self.is_mutating { MUTATING_STAGE } else { VALIDATING_STAGE }
     }
 
     /// Audit annotation about a call, as JSON.
@@ -159,6 +169,7 @@ pub(super) async fn mutate(
 
         let patched = call_mutating(webhook, context, &versioned, &call, &mut step).await;
         if let Err(status) = &patched {
+            webhook.note_rejection(request);
             step.fault(Verdict::Rejected, &status.message);
         }
 
@@ -238,7 +249,7 @@ async fn call_validating(
     let mut step = webhook.step(context.request);
     let outcome = webhook.call(context, versioned, call, &mut step).await;
     step.outcome(outcome.as_ref(), Sensitivity::Values);
-    outcome?;
+    outcome.inspect_err(|_| webhook.note_rejection(context.request))?;
     Ok(())
 }
 
