@@ -85,6 +85,9 @@ pub(crate) enum CliCommand {
 /// scripts start the programs of Kubernetes and etcd.
 const ALIASES: [(&str, &str); 3] = [("kube-apiserver", "apiserver"), ("etcd", "storage"), ("etcdctl", "ctl")];
 
+/// The flags of kubectl that choose a cluster and a namespace.
+const CLUSTER_FLAGS: [&str; 5] = ["--kubeconfig", "--context", "--server", "--namespace", "-n"];
+
 /// Parses the arguments of the process, including its name.
 ///
 /// # Errors
@@ -109,6 +112,7 @@ pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<CliComma
 fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
     let flags = FlagTable::load();
     let mut program = definition::command(&flags);
+    put_command_first(&mut words);
 
     // These commands have the syntax of the programs that they replace, which clap does not know.
     let mut configuration = Configuration::default();
@@ -149,6 +153,18 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
             }
             None => Err(usage(&error)),
         },
+    }
+}
+
+/// kubectl takes the flags that choose a cluster also before its command, and aliases put them there.
+fn put_command_first(words: &mut [String]) {
+    let mut position = 1;
+    while let Some(word) = words.get(position) {
+        match word.split_once('=') {
+            Some((flag, _)) if CLUSTER_FLAGS.contains(&flag) => position += 1,
+            None if CLUSTER_FLAGS.contains(&word.as_str()) => position += 2,
+            _ => return words[1..=position].rotate_right(1),
+        }
     }
 }
 
