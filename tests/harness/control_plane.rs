@@ -197,6 +197,8 @@ impl ControlPlane {
         command.arg("--flex-volume-plugin-dir=volume-plugins");
         // No kubelet sends heartbeats.
         command.arg("--node-monitor-grace-period=1h");
+        // Otherwise each change of an autoscaler would take effect after 15 seconds.
+        command.arg("--horizontal-pod-autoscaler-sync-period=2s");
         self.spawn(command, "controller-manager")
     }
 

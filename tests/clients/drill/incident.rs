@@ -108,11 +108,15 @@ impl Incident {
 
 /// Sends a request as a deploy account.
 async fn send(api: &mut Api, method: &str, path: &str, body: &str) {
+    send_as(api, "deploy", method, path, body).await;
+}
+
+pub(super) async fn send_as(api: &mut Api, user: &str, method: &str, path: &str, body: &str) {
     let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
     let headers = [
         ("authorization", TOKEN),
         ("content-type", content_type),
-        ("impersonate-user", "deploy"),
+        ("impersonate-user", user),
         ("impersonate-group", "system:masters"),
     ];
     let reply = api.client.send(request(method, path, &headers, body.to_owned())).await.unwrap();

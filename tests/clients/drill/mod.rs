@@ -8,6 +8,7 @@
 //! `PINTLE_DRILL_SEEDS=17..18` repeats one seed.
 
 mod application;
+mod disks;
 mod incident;
 mod plane;
 mod releases;

@@ -2,6 +2,7 @@
 
 mod plans;
 mod states;
+mod volumes;
 
 use pintle_meta::{Object, Value};
 use pintle_tests::program::{self, ProgramOutput};
@@ -285,7 +286,9 @@ async fn changes_of_one_user_are_reverted(dev: &mut Dev) {
             run_with_difference(dev, &format!("{line} --apply --delete-created --keep-going")).await;
         assert_has(
             &reverted,
-            &["differs ConfigMap shop/settings data.b stays, because somebody else has changed it since"],
+            &[
+                "differs ConfigMap shop/settings data.b stays, because a change that is not selected has set it since",
+            ],
         );
         assert_eq!(reverted.matches("differs").count(), 1, "{reverted}");
 

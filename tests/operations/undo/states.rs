@@ -9,7 +9,7 @@ use pintle_tests::released;
 use std::io::Write;
 use std::path::Path;
 
-const NAMESPACES: &str = "/api/v1/namespaces";
+pub(super) const NAMESPACES: &str = "/api/v1/namespaces";
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 
 fn named(name: &str) -> Json {
@@ -26,15 +26,20 @@ async fn value_of(dev: &mut Dev, path: &str) -> String {
 }
 
 async fn compact(dev: &Dev, revision: &str) {
+    in_storage(dev, &["compaction", revision]).await;
+}
+
+/// Runs `pintle ctl` on the server's storage.
+async fn in_storage(dev: &Dev, words: &[&str]) {
     let socket = dev.server.kubeconfig().with_file_name("storage/etcd.sock");
     let mut command = Command::new(pintle());
-    command.args(["ctl", &format!("--endpoints=unix://{}", socket.display()), "compaction", revision]);
+    command.args(["ctl", &format!("--endpoints=unix://{}", socket.display())]).args(words);
     program::run(command, "", TIMEOUT).await.assert_success();
 }
 
 /// Lets the user `team` read history, and do everything with the ConfigMaps and Secrets of the namespace `default`. Returns the
 /// name of its kubeconfig.
-async fn narrow_user(dev: &mut Dev) -> &'static str {
+pub(super) async fn narrow_user(dev: &mut Dev) -> &'static str {
     let subjects = json!([{"kind": "ServiceAccount", "name": "team", "namespace": "default"}]);
     for (scope, name, rule) in [
         ("cluster", "history", json!({"verbs": ["get"], "nonResourceURLs": ["/debug/history"]})),
@@ -300,6 +305,54 @@ async fn list_hides_controllers_and_ends_with_the_command_that_undoes_it() {
 }
 
 #[tokio::test]
+async fn revisions_select_exactly_their_changes() {
+    let dev = &mut start_dev().await;
+    let path = format!("{CONFIG_MAPS}/edited");
+    dev.ok("POST", CONFIG_MAPS, &config_map("edited")).await;
+
+    let mut revisions = Vec::new();
+    for (user, data) in
+        [("ci", json!({"a": "7"})), ("ci", json!({"b": "kept"})), ("alice", json!({"a": "0"}))]
+    {
+        send_as(dev, user, "PATCH", &path, &json!({"data": data})).await;
+        revisions.push(dev.ok("GET", &path, "").await.resource_version().to_owned());
+    }
+
+    for _ in 0..2 {
+        run(dev, &format!("revert -A --revisions {},{} --apply", revisions[0], revisions[2])).await;
+        let data = dev.ok("GET", &path, "").await["data"].clone();
+        assert_eq!([data.text_at(&["a"]), data.text_at(&["b"])], ["1", "kept"]);
+    }
+}
+
+#[tokio::test]
+async fn field_manager_selects_no_deletion_without_a_user() {
+    let dev = &mut start_dev().await;
+    dev.ok("POST", CONFIG_MAPS, &config_map("revoked")).await;
+    let since = revision_of(&dev.ok("POST", CONFIG_MAPS, &config_map("web")).await);
+    dev.ok("PATCH", &format!("{CONFIG_MAPS}/web?fieldManager=helm"), &json!({"data": {"a": "bad"}})).await;
+    in_storage(dev, &["del", "/registry/configmaps/default/revoked"]).await;
+
+    let output =
+        run_as(dev, "kubeconfig", &format!("revert ns/default --field-manager helm --since {since} --apply"))
+            .await;
+    output.assert_failure("history may lack others");
+    assert_eq!(dev.ok("GET", &format!("{CONFIG_MAPS}/web"), "").await.text_at(&["data", "a"]), "1");
+    assert_eq!(dev.status("GET", &format!("{CONFIG_MAPS}/revoked"), "").await, 404);
+}
+
+#[tokio::test]
+async fn history_of_a_deleted_namespace_advises_its_undelete() {
+    let dev = &mut start_dev().await;
+    dev.ok("POST", NAMESPACES, &named("shop")).await;
+    delete(dev, SHOP).await;
+
+    for line in ["history -n shop", "history ns/shop"] {
+        assert_has(&run(dev, line).await, &["`pintle undelete namespaces/shop "]);
+    }
+}
+
+#[tokio::test]
 async fn saved_replacement_does_not_undo_a_later_deletion() {
     let dev = &mut start_dev().await;
     let path = format!("{SECRETS}/a");
@@ -396,121 +449,6 @@ async fn service_keeps_its_address_and_its_endpoints() {
     assert_eq!((live.uid(), live.items_at(&["spec", "ports"])[0]["port"].as_int()), (new.uid(), Some(80)));
     assert!(!run(dev, "undelete svc/web").await.contains("--overwrite"));
     dev.ok("GET", &format!("{endpoints}/web"), "").await;
-}
-
-#[tokio::test]
-async fn claim_gets_no_volume_by_its_name_alone() {
-    let dev = &mut start_dev().await;
-    let claims = format!("{NAMESPACES}/default/persistentvolumeclaims");
-    let path = format!("{claims}/data");
-    let size = json!({"storage": "1Gi"});
-    let mut claim = json!({"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": size}}});
-    let without_volume = claim.clone();
-    claim["spec"]["volumeName"] = "disk".into();
-    dev.ok("POST", &claims, &claim).await;
-    dev.ok("PATCH", &path, &json!({"metadata": {"finalizers": null}})).await;
-    delete(dev, &path).await;
-    let spec =
-        json!({"accessModes": ["ReadWriteOnce"], "capacity": size, "hostPath": {"path": "/of-another-team"}});
-    dev.ok("POST", VOLUMES, &json!({"metadata": {"name": "disk"}, "spec": spec})).await;
-
-    assert_has(
-        &run_with_difference(dev, "undelete pvc/data --apply").await,
-        &["a free volume has the name disk"],
-    );
-    assert_eq!(dev.status("GET", &path, "").await, 404);
-
-    dev.ok("POST", &claims, &without_volume).await;
-    assert_has(
-        &run_with_difference(dev, "undelete pvc/data --overwrite --apply").await,
-        &["without its data"],
-    );
-    assert!(dev.ok("GET", &path, "").await["spec"]["volumeName"].is_null());
-}
-
-fn volume(name: &str, policy: &str) -> Json {
-    json!({"metadata": {"name": name}, "spec": {
-        "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": policy,
-        "csi": {"driver": "example.com", "volumeHandle": "one"},
-        "claimRef": {"namespace": "default", "name": "data", "uid": "former"},
-    }})
-}
-
-#[tokio::test]
-async fn existing_volume_is_only_ever_made_safer() {
-    let dev = &mut start_dev().await;
-    let path = format!("{VOLUMES}/disk");
-    let policy = |policy: &str| json!({"spec": {"persistentVolumeReclaimPolicy": policy}});
-    let other_claim = json!({"spec": {"claimRef": {"name": "theirs", "uid": "other"}}});
-    let created = revision_of(&dev.ok("POST", VOLUMES, &volume("disk", "Delete")).await);
-
-    let mut since = created.clone();
-    for edit in [policy("Retain"), other_claim] {
-        send_as(dev, "ci", "PATCH", &path, &edit).await;
-        let edited = dev.ok("GET", &path, "").await;
-        for command in
-            [format!("revert --user ci --since {since}"), format!("undelete pv/disk --at {created}")]
-        {
-            for flags in ["--apply", "--overwrite --apply"] {
-                let output = run_with_difference(dev, &format!("{command} {flags}")).await;
-                assert!(
-                    output.contains("a volume is never set back") && !output.contains("sets it back"),
-                    "{output}"
-                );
-                assert_eq!(dev.ok("GET", &path, "").await, edited, "{command} {flags}");
-            }
-        }
-        since = revision_of(&edited);
-    }
-
-    send_as(dev, "ci", "PATCH", &path, &policy("Delete")).await;
-    run(dev, &format!("revert --user ci --since {since} --apply")).await;
-    assert_eq!(dev.ok("GET", &path, "").await.text_at(&["spec", "persistentVolumeReclaimPolicy"]), "Retain");
-}
-
-#[tokio::test]
-async fn stateful_set_is_not_scaled_down_if_that_deletes_claims() {
-    let dev = &mut start_dev().await;
-    let sets = "/apis/apps/v1/namespaces/default/statefulsets";
-    let labels = json!({"app": "db"});
-    let template =
-        json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
-
-    for (policy, name, replicas) in [("Retain", "safe", 1), ("Delete", "erasing", 2)] {
-        let spec = json!({
-            "replicas": 1, "selector": {"matchLabels": labels}, "template": template,
-            "persistentVolumeClaimRetentionPolicy": {"whenScaled": policy},
-        });
-        let since =
-            revision_of(&dev.ok("POST", sets, &json!({"metadata": {"name": name}, "spec": spec})).await);
-        let path = format!("{sets}/{name}");
-        let edit = json!({"spec": {"replicas": 2, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Retain"}}});
-        send_as(dev, "ci", "PATCH", &path, &edit).await;
-
-        let output = run_as(dev, "kubeconfig", &format!("revert --user ci --since {since} --apply")).await;
-        assert_eq!(output.stdout.contains("it would delete the claims"), policy == "Delete", "{output:?}");
-        assert_eq!(dev.ok("GET", &path, "").await["spec"]["replicas"].as_int(), Some(replicas), "{policy}");
-    }
-}
-
-#[tokio::test]
-async fn volume_or_disk_of_somebody_else_is_named() {
-    let dev = &mut start_dev().await;
-    let claims = format!("{NAMESPACES}/default/persistentvolumeclaims");
-    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "volumeName": "reserved"});
-    dev.ok("POST", &claims, &json!({"metadata": {"name": "data"}, "spec": spec})).await;
-    dev.ok("POST", VOLUMES, &volume("disk", "Retain")).await;
-    for path in [format!("{claims}/data"), format!("{VOLUMES}/disk")] {
-        dev.ok("PATCH", &path, &json!({"metadata": {"finalizers": null}})).await;
-        delete(dev, &path).await;
-    }
-    let mut reserved = volume("reserved", "Retain");
-    reserved["spec"]["claimRef"] = json!({"namespace": "default", "name": "theirs"});
-    dev.ok("POST", VOLUMES, &reserved).await;
-
-    assert_has(&run(dev, "undelete pv/disk").await, &["the volume reserved has the same disk"]);
-    let output = run_with_difference(dev, "undelete pvc/data --rebind-volumes --apply").await;
-    assert_has(&output, &["without its data"]);
 }
 
 #[tokio::test]

@@ -34,5 +34,5 @@ pub use marks::Marks;
 pub use objects::{Objects, Unreadable};
 pub use request::{Host, report};
 pub use source::{NoArchive, Recent, Source, storage_failure};
-pub use stored::{Decoder, ObjectKey};
+pub use stored::{Decoded, Decoder, ObjectKey};
 pub use viewer::Action;

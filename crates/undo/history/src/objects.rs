@@ -1,6 +1,7 @@
 //! Stored keys and values as objects. A custom object is plain JSON here, so it needs neither its CRD, which may be
 //! deleted, nor a conversion webhook.
 
+use crate::stored::{Decoded, knowing_all_fields};
 use pintle_archive::Record;
 use pintle_encryption::{DecryptError, Encryption};
 use pintle_flowcontrol::cpu::check_slice;
@@ -128,19 +129,36 @@ impl<'a> Objects<'a> {
 
     /// The object in a record that is no deletion.
     pub(crate) async fn decode(&self, location: Location<'_>, record: &Record) -> Result<Value, Unreadable> {
+        Ok(self.decode_whole(location, record).await?.object)
+    }
+
+    /// [`decode`](Self::decode), for a caller that must know what the object lacks.
+    pub(crate) async fn decode_whole(
+        &self,
+        location: Location<'_>,
+        record: &Record,
+    ) -> Result<Decoded, Unreadable> {
         check_slice();
         consume_budget().await;
         let plain = self.encryption.decrypt(&record.key, record.value.clone()).await?.value;
 
+        let mut has_unknown_fields = false;
         let object = match location.endpoint {
             Some(endpoint) if !location.is_custom() => {
+                // A server has written its own history. Any other source may be of another Kubernetes version.
+                let knowing =
+                    if self.has_crds { Some(endpoint.clone()) } else { knowing_all_fields(endpoint, &plain) };
+                has_unknown_fields = knowing.is_none();
+
+                let endpoint = knowing.as_ref().unwrap_or(endpoint);
                 let resource = &endpoint.resource;
                 let storage = resource.storage.as_ref().expect("only stored resources have locations");
                 form::from_stored(resource, storage, endpoint.version(), &plain, record.revision).ok()
             }
             _ => parse(&plain).ok(),
         };
-        object.filter(|object| object.as_map().is_some()).ok_or(Unreadable::Decode)
+        let object = object.filter(|object| object.as_map().is_some()).ok_or(Unreadable::Decode)?;
+        Ok(Decoded { object, has_unknown_fields })
     }
 }
 

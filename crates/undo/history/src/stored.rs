@@ -7,6 +7,8 @@ use pintle_catalog::{catalog, server_resource};
 use pintle_encryption::Encryption;
 use pintle_meta::{EffectiveVersion, KubernetesVersion, Str, Value};
 use pintle_resources::ResourceEndpoint;
+use pintle_schema::form::{self, StoredAs, UnknownFields};
+use pintle_schema::resource::Resource;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -35,18 +37,23 @@ pub struct ObjectKey {
     pub name: String,
 }
 
+/// A stored object.
+#[derive(Debug)]
+pub struct Decoded {
+    /// In the API version in which it is stored.
+    pub object: Value,
+    /// Whether it was stored with fields that no Kubernetes version of this release has. `object` lacks those.
+    pub has_unknown_fields: bool,
+}
+
 impl Decoder {
-    /// Built-in objects are decoded as a server of `version` would decode them.
+    /// Built-in objects are decoded as a server of `version` would decode them, unless that would drop a field.
     pub fn new(storage_prefix: String, encryption: Arc<Encryption>, version: KubernetesVersion) -> Decoder {
-        let gates = default_gates(EffectiveVersion::of(version));
         let mut built_in = HashMap::new();
         for resource in catalog().resources() {
-            let resource = server_resource(resource, gates);
-            let Some(storage) = &resource.storage else { continue };
-
-            let prefix = storage.prefix.clone();
-            let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
-            built_in.entry(prefix).or_insert(ResourceEndpoint::new(Arc::new(resource), stored.unwrap_or(0)));
+            if let Some(storage) = &resource.storage {
+                built_in.entry(storage.prefix.clone()).or_insert_with(|| stored_endpoint(resource, version));
+            }
         }
         Decoder { storage_prefix, encryption, built_in }
     }
@@ -55,6 +62,27 @@ impl Decoder {
     pub fn objects(&self) -> Objects<'_> {
         Objects::without_crds(&self.storage_prefix, &self.encryption, self.built_in.clone())
     }
+}
+
+/// A built-in resource in the API version in which a server of `version` stores it.
+fn stored_endpoint(resource: &Resource, version: KubernetesVersion) -> ResourceEndpoint {
+    let resource = server_resource(resource, default_gates(EffectiveVersion::of(version)));
+    let kind = &resource.storage.as_ref().expect("the caller has checked that it is stored").kind;
+    let stored = resource.versions.iter().position(|version| version.kind == *kind);
+    ResourceEndpoint::new(Arc::new(resource), stored.unwrap_or(0))
+}
+
+/// The preferred endpoint if its type has all fields of a stored value, or else that of the newest Kubernetes version that has.
+/// Otherwise a field would be dropped before anything is compared, and its loss would go unnoticed.
+pub(crate) fn knowing_all_fields(preferred: &ResourceEndpoint, plain: &[u8]) -> Option<ResourceEndpoint> {
+    let newest_first = Vec::from_iter(KubernetesVersion::served()).into_iter().rev();
+    let others = newest_first.map(|version| stored_endpoint(&preferred.resource, version));
+
+    std::iter::once(preferred.clone()).chain(others).find(|endpoint| {
+        let resource = &endpoint.resource;
+        let storage = resource.storage.as_ref().expect("only stored resources have locations");
+        matches!(form::unknown_fields(resource, storage, plain, StoredAs::Json), Ok(UnknownFields::None))
+    })
 }
 
 impl Objects<'_> {
@@ -75,8 +103,8 @@ impl Objects<'_> {
     ///
     /// # Errors
     /// [`Unreadable`](crate::Unreadable), which never quotes the value.
-    pub async fn object_of(&self, record: &Record) -> Result<Value, crate::Unreadable> {
+    pub async fn object_of(&self, record: &Record) -> Result<Decoded, crate::Unreadable> {
         let location = self.locate(&record.key).ok_or(crate::Unreadable::Decode)?;
-        self.decode(location, record).await
+        self.decode_whole(location, record).await
     }
 }

@@ -200,7 +200,7 @@ async fn selection_survives_a_link(browser: &mut Browser) {
 
     browser.evaluate("history.back()").await;
     browser.until("document.getElementById('timeline').checkVisibility()").await;
-    browser.until(&shows("undo-commands", "--user=on-call")).await;
+    browser.until(&shows("undo-note", "Selected changes: 1.")).await;
 }
 
 /// Creations and deletions take turns, so they are no burst.

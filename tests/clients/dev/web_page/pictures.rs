@@ -55,7 +55,7 @@ async fn timeline_has_an_incident(browser: &mut Browser, deploy: &Account<'_>, a
     browser.until(&shows("timeline", "replicas: 3")).await;
     select(browser, "nginx:1.30").await;
     select(browser, "deploy deleted").await;
-    browser.until(&shows("undo-commands", "--user=system:serviceaccount:shop:deploy")).await;
+    browser.until(&shows("undo-commands", "--revisions ")).await;
     browser.screenshot("ui-timeline.png").await;
 }
 

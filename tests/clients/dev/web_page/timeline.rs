@@ -14,15 +14,14 @@ pub(super) async fn command_undoes_the_selection(browser: &mut Browser, server: 
     cause_incident(server).await;
     filters_narrow_the_list(browser).await;
 
-    for (key, value) in [("first", MARKUP), ("second", "kept"), ("third", "undone")] {
-        send_as(
-            server,
-            ODD_USER,
-            "PATCH",
-            &format!("{SHOP}/configmaps/limits"),
-            json!({"data": {key: value}}),
-        )
-        .await;
+    // Two selected edits of one field have a change between them that is not selected.
+    let edits = [
+        json!({"first": MARKUP, "twice": "one"}),
+        json!({"second": "kept"}),
+        json!({"third": "undone", "twice": "two"}),
+    ];
+    for data in edits {
+        send_as(server, ODD_USER, "PATCH", &format!("{SHOP}/configmaps/limits"), json!({"data": data})).await;
     }
     let role = json!({"metadata": {"name": MARKUP}});
     send_as(server, ODD_USER, "POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/shop/roles", role).await;
@@ -113,10 +112,10 @@ async fn filters_narrow_the_list(browser: &mut Browser) {
 
     browser.evaluate("document.querySelector('[name=user]').focus()").await;
     browser.write("Depl").await;
-    browser.press(ENTER).await;
+    // The click also ends the typing, so the list is loaded after it.
+    browser.evaluate("document.activeElement.blur(); document.getElementById('timeline-all').click()").await;
     browser.until("document.querySelectorAll('#timeline li').length == 2").await;
-    click(browser, "#timeline-all", "").await;
-    browser.until(&shows("undo-commands", "--user=deploy ")).await;
+    browser.until(&shows("undo-note", "Selected changes: 2.")).await;
 
     browser.evaluate("location.hash = 'timeline?until=2001-01-01T00:00'").await;
     browser.until(&shows("timeline-note", "No known change")).await;

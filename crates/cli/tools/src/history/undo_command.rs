@@ -19,6 +19,8 @@ pub(super) struct UndoCommand {
     last: Option<Period>,
     /// Whether the last change has left its object marked for deletion.
     is_being_deleted: bool,
+    /// The last deleted Namespace, as `namespaces/NAME`, unless it was created again.
+    deleted_namespace: Option<String>,
     /// By namespace and object. It has at most one more than [`OBJECTS_MAX`].
     by_object: BTreeMap<(String, String), Period>,
 }
@@ -57,6 +59,11 @@ impl UndoCommand {
 
     /// Takes the changes oldest first.
     pub(super) fn add(&mut self, change: &ObjectChange) {
+        if change.object.starts_with("namespaces/") && change.is_removal() {
+            self.deleted_namespace = Some(change.object.clone());
+        } else if change.action == ChangeAction::Created {
+            self.deleted_namespace.take_if(|deleted| *deleted == change.object);
+        }
         if change.is_by_controller || change.action == ChangeAction::Existed {
             return;
         }
@@ -86,6 +93,15 @@ impl UndoCommand {
     /// `is_list` is false for the changes of one object.
     pub(super) fn lines(&self, client: &HistoryClient, args: &HistoryArgs, is_list: bool) -> Vec<String> {
         let Some(all) = self.all else { return Vec::new() };
+        // A revert of the whole list would also undo the creation of the namespace, and bring nothing back.
+        let is_shown = |deleted: &&String| {
+            !is_list || (!args.all_namespaces && **deleted == format!("namespaces/{}", client.namespace))
+        };
+        if let Some(deleted) = self.deleted_namespace.as_ref().filter(is_shown) {
+            let command = client.advice.pintle(&format!("undelete {}", shell_word(deleted)));
+            return vec![format!("To bring the namespace back: {command}")];
+        }
+
         let revert = |scope: &str, period: Period| {
             client.advice.pintle(&format!("revert {scope} {}", period.flags(args)))
         };

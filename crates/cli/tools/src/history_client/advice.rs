@@ -25,6 +25,11 @@ impl Advice {
         format!("`pintle {arguments}{}{}`", self.of_cluster, self.of_source)
     }
 
+    /// The same for a command that reads no history.
+    pub(crate) fn pintle_without_source(&self, arguments: &str) -> String {
+        format!("`pintle {arguments}{}`", self.of_cluster)
+    }
+
     /// The same for kubectl.
     pub(crate) fn kubectl(&self, arguments: &str) -> String {
         format!("`kubectl {arguments}{}`", self.of_cluster)

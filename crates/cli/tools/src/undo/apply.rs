@@ -5,7 +5,8 @@ use super::edits;
 use super::rules::{self, Hold, Phase};
 use super::step::{Action, Former, Progress, Step};
 use super::{
-    CREATE_MANAGER, REQUESTS_AT_ONCE, StepError, Target, UPDATE_MANAGER, finish, namespaces, verify, volumes,
+    CREATE_MANAGER, REQUESTS_AT_ONCE, StepError, Target, UPDATE_MANAGER, finish, namespaces, retention,
+    verify, volumes,
 };
 use crate::history_client::collection_path;
 use futures_util::{StreamExt, stream};
@@ -159,7 +160,7 @@ async fn carry_out(target: Target<'_>, step: &mut Step, owners: &finish::Owners)
     }
 
     match step.action {
-        Action::Retain => return volumes::protect(target, step).await,
+        Action::Retain => return retention::retain(target, step).await,
         Action::Update(_) => {
             update(target, step).await?;
             return volumes::rebind(target, step).await;
@@ -323,8 +324,8 @@ async fn update(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
         .ok_or_else(|| StepError::Refused("somebody has deleted it meanwhile".to_owned()))?;
 
     let undone = edits::undo(undone_edits, &live, target.args.choices.conflicts());
-    if let Some(obstacle) = volumes::obstacle_to_update(&step.former, &live, &undone.object) {
-        return Err(StepError::Refused(obstacle.to_owned()));
+    if volumes::is_unsafe_update(&step.former, &live, &undone.object) {
+        return Err(StepError::Refused(volumes::NOT_EDITED.to_owned()));
     }
     step.mismatch = undone.conflict();
     step.live = Some(

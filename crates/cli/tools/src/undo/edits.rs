@@ -72,7 +72,7 @@ impl Undone {
             self.foreign.iter().filter(|(_, is_back)| !**is_back).map(|(path, _)| path.clone()).collect();
         (!paths.is_empty()).then(|| {
             format!(
-                "{} stays, because somebody else has changed it since; --overwrite sets it back",
+                "{} stays, because a change that is not selected has set it since; --overwrite sets it back",
                 listed(paths)
             )
         })
@@ -323,7 +323,7 @@ mod tests {
         let expected =
             "{'replicas':2,'containers':[{'name':'a','image':'1','tty':true},{'name':'b'},{'name':'c'}]}";
         assert_eq!(result, object(expected));
-        assert!(conflict.unwrap().starts_with("replicas stays, because somebody else"));
+        assert!(conflict.unwrap().starts_with("replicas stays, because a change that is not selected"));
     }
 
     #[test]

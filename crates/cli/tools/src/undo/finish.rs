@@ -97,7 +97,7 @@ impl References {
 }
 
 /// UID of the object that has the kind and name of an owner now, unless it is being deleted.
-async fn live_uid(
+pub(super) async fn live_uid(
     target: Target<'_>,
     reference: &Value,
     namespace: &str,

@@ -9,13 +9,15 @@
 //! undelete | revert   the stored versions, from history or a snapshot   removals    what went with a deleted object
 //!   > plan            what exists, what is skipped, and the order       rules       what is special about kinds
 //!   > refusals        why nothing is written                            edits       the undoing of single fields
-//!   > apply, finish   creates and updates; then owners and managers     namespaces  the identity of a namespace
-//!   > deletions       last, where all else was carried out              volumes     claims and their volumes
+//!   > retention       volumes whose claims could go get `Retain`        claims      which claims a workload had
+//!   > apply, finish   creates and updates; then owners and managers     volumes     which disk a claim gets
+//!   > deletions       last, where all else was carried out              namespaces  the identity of a namespace
 //!   > verify          reads everything back                             helm        releases and their records
 //!   > report          the table, and the exit status                    missing, workloads   what else it names
 //! ```
 
 mod apply;
+mod claims;
 mod deletions;
 mod edits;
 mod finish;
@@ -27,6 +29,7 @@ mod plan;
 mod refusals;
 mod removals;
 mod report;
+mod retention;
 pub mod revert;
 mod rules;
 mod step;
@@ -39,6 +42,7 @@ use crate::api_client::{ApiClient, ApiError, InvalidSegment};
 use crate::discovery::Discovery;
 use crate::history_client::{Advice, HistoryClient, Needs, Notes, SourceArgs, get};
 use crate::manifests::request_body;
+use claims::StoredClaims;
 use clap::{Args, ValueEnum};
 use edits::Conflicts;
 use futures_util::{StreamExt, stream};
@@ -47,13 +51,13 @@ use http::{Method, Request, StatusCode};
 use missing::{Missing, Removed};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::progress_bar;
-use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_meta::{Object, Value};
 use plan::{Dependents, Plan, PlanFile};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use step::{Action, Step};
+use step::{Action, Progress, Step};
 
 /// Field manager of creates. An object that still has it was not finished, so the next run completes it.
 const CREATE_MANAGER: &str = "pintle-undelete";
@@ -85,8 +89,8 @@ struct UndoArgs {
     plan: Option<PathBuf>,
     #[command(flatten)]
     choices: Choices,
-    /// Go on even if objects can't be read, or if other rows have failed: create workloads and custom objects, and delete new
-    /// objects
+    /// Go on even if objects can't be read, or if other rows have failed: create workloads and custom objects, also without
+    /// the data of their claims, and delete new objects
     #[arg(long, hide_short_help = true)]
     keep_going: bool,
     /// Print the result in this format, in place of a table
@@ -164,6 +168,8 @@ struct Work {
     may_lack_dependents: bool,
     /// UIDs of dependents that must not be collected with a new owner: they are older, or other people have created them.
     protected: BTreeSet<String>,
+    /// The claims that the workloads among the steps had, as far as they may be gone.
+    claims: StoredClaims,
     also_missing: Vec<Missing>,
     notes: Notes,
 }
@@ -244,20 +250,29 @@ async fn run_file(path: &Path, source: &SourceArgs, args: &UndoArgs) -> Result<(
 
 /// Writes only with `--apply`.
 async fn carry_out(target: Target<'_>, mut work: Work, plan: Plan) -> Result<(), Failure> {
-    let Plan { skipped, refusal } = plan;
+    let Plan { skipped, mut refusal, mut retained } = plan;
     let steps = &mut work.steps;
     deletions::hold_back(target, steps, &skipped);
 
+    // Also before a refusal, because volumes are erased while the user thinks about it.
+    let volumes =
+        steps.iter().rposition(|step| matches!(step.action, Action::Retain)).map_or(0, |last| last + 1);
+    if target.args.apply {
+        apply::all(target, &mut steps[..volumes], false).await;
+        if refusal.is_none() {
+            refusal = retention::refusal(target, steps, &[]).await;
+        }
+        let done = steps[..volumes].iter().filter(|step| step.progress == Progress::Done);
+        retained.extend(done.map(|step| step.former.object.name().to_owned()));
+    }
+
     let mut not_ready = Vec::new();
     if target.args.apply && refusal.is_some() {
-        // Volumes are erased while the user thinks about the refusal.
-        let rescues = steps.iter().take_while(|step| matches!(step.action, Action::Retain)).count();
-        apply::all(target, &mut steps[..rescues], false).await;
-        verify::all(target, &mut steps[..rescues]).await;
+        verify::all(target, &mut steps[..volumes]).await;
     } else if target.args.apply {
         let lacks_objects = work.may_lack_dependents || !work.unreadable.is_empty();
         let deletions = steps.iter().position(Step::comes_last).unwrap_or(steps.len());
-        apply::all(target, &mut steps[..deletions], lacks_objects).await;
+        apply::all(target, &mut steps[volumes..deletions], lacks_objects).await;
         finish::all(target, steps).await;
 
         deletions::hold_back(target, steps, &skipped);
@@ -266,6 +281,7 @@ async fn carry_out(target: Target<'_>, mut work: Work, plan: Plan) -> Result<(),
         not_ready = workloads::not_ready(target, steps).await;
     }
 
+    work.notes.add_page(Vec::from_iter(retention::advice(target, &retained)), false);
     steps.extend(skipped.into_iter().map(plan::as_skipped));
     report::print(&work, &not_ready, target.args, refusal)
 }
@@ -305,6 +321,11 @@ impl<'a> Target<'a> {
     /// `None` if the object does not exist.
     async fn get(&self, path: &str) -> Result<Option<Value>, StepError> {
         Ok(get(self.api, path).await?)
+    }
+
+    /// The objects of a collection; none if it is not served.
+    async fn list(&self, path: &str) -> Result<Vec<Value>, StepError> {
+        Ok(self.get(path).await?.unwrap_or_default().items_at(&["items"]).to_vec())
     }
 
     /// Sends a merge patch, and returns the object.

@@ -2,6 +2,7 @@
 //! deleted object.
 
 use super::edits::content;
+use super::retention::RETAINED_FROM;
 use super::step::Former;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, Value};
@@ -19,7 +20,7 @@ const SERVER_METADATA: [&str; 7] = [
     "managedFields",
 ];
 /// Annotations that controllers keep up to date.
-const CONTROLLER_ANNOTATIONS: [&str; 7] = [
+const CONTROLLER_ANNOTATIONS: [&str; 8] = [
     "deployment.kubernetes.io/",
     "deprecated.daemonset.template.generation",
     "endpoints.kubernetes.io/last-change-trigger-time",
@@ -27,6 +28,7 @@ const CONTROLLER_ANNOTATIONS: [&str; 7] = [
     "volume.kubernetes.io/",
     UNDELETED_FROM,
     BEING_REPLACED,
+    RETAINED_FROM,
 ];
 /// Labels with the UID of a Job.
 const JOB_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];

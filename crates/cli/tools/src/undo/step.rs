@@ -1,6 +1,6 @@
 //! One object, what is to be done with it, and what became of it.
 
-use super::edits::Edit;
+use super::edits::{self, Conflicts, Edit};
 use super::{StepError, is_own_manager, rules};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
@@ -84,7 +84,7 @@ pub(super) enum Action {
     Delete,
     /// It is new, and stays.
     Keep,
-    /// It is a volume whose data a deletion is about to erase, and is to get the reclaim policy `Retain`.
+    /// It is a volume whose claim could go, and is to get the reclaim policy `Retain`.
     Retain,
 }
 
@@ -112,6 +112,12 @@ pub(super) struct Step {
     pub(super) former: Former,
     /// Whether the user has named it. Then it is wanted even if a controller would create it.
     pub(super) is_named: bool,
+    /// The revision at which it had its stored version; 0 for a snapshot, which has only one.
+    #[serde(default)]
+    pub(super) revision: u64,
+    /// The PersistentVolume that a claim had then, if that is known.
+    #[serde(default)]
+    pub(super) former_volume: Option<Former>,
     pub(super) replacement: Option<Replacement>,
     /// Whether somebody else has changed it after the first undone change.
     pub(super) is_changed_by_others: bool,
@@ -127,6 +133,9 @@ pub(super) struct Step {
     /// Path of a claim's volume, if that is to be bound again.
     #[serde(skip)]
     pub(super) volume: Option<String>,
+    /// Whether it is a claim that does not get the disk that it had.
+    #[serde(skip)]
+    pub(super) lacks_data: bool,
     /// The object that has to be deleted before the create, because it has the name.
     #[serde(skip)]
     pub(super) displaced: Option<Value>,
@@ -160,6 +169,9 @@ impl Step {
             phase: rules::phase(&former),
             former,
             is_named: false,
+            revision: 0,
+            former_volume: None,
+            lacks_data: false,
             replacement: None,
             is_changed_by_others: false,
             displaced: None,
@@ -188,6 +200,21 @@ impl Step {
     pub(super) fn is_independent_of(&self, next: &Step) -> bool {
         let position = |step: &Step| (step.comes_last(), step.phase, step.height);
         position(self) == position(next) && self.phase != rules::Phase::Guards
+    }
+
+    /// Whether it is going to write its object.
+    pub(super) fn writes(&self) -> bool {
+        let is_write = matches!(self.action, Action::Create | Action::Update(_) | Action::Delete)
+            || (matches!(self.action, Action::Compare) && self.is_unfinished());
+        is_write && !self.has_failed()
+    }
+
+    /// Its object as it will be. That of an update has the later changes of others, too.
+    pub(super) fn outcome(&self, conflicts: Conflicts) -> Value {
+        match (&self.action, &self.live) {
+            (Action::Update(undone_edits), Some(live)) => edits::undo(undone_edits, live, conflicts).object,
+            _ => self.former.object.clone(),
+        }
     }
 
     /// Whether the undone changes have created it.

@@ -3,7 +3,7 @@
 use super::edits::{self, changed_fields};
 use super::finish::Owners;
 use super::step::{Action, Former, Progress, Step};
-use super::{StepError, Target, for_each_step, rules, volumes};
+use super::{StepError, Target, for_each_step, retention, rules, volumes};
 use pintle_command::terminal::progress_bar;
 use pintle_meta::{Object, Value};
 use std::collections::{HashMap, HashSet};
@@ -65,7 +65,7 @@ fn differing_fields(former: &Former, [wanted, found]: [Value; 2]) -> Option<Stri
 
 async fn read_back(target: Target<'_>, step: &mut Step, owners: &Owners) -> Result<Vec<String>, StepError> {
     if matches!(step.action, Action::Retain) {
-        return Ok(Vec::from_iter(volumes::check_protection(target, step).await?));
+        return Ok(Vec::from_iter(retention::check(target, step).await?));
     }
 
     let live = target.get(&step.former.path()?).await?.filter(|live| !rules::is_terminating(live));

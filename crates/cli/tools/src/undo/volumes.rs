@@ -1,6 +1,6 @@
 //! Claims and their volumes. No object holds the data of a volume, so this only decides which volume a claim gets.
 //!
-//! An edit of an existing volume can erase its data, or take it from another claim. So there are only two: its reclaim policy
+//! An edit of an existing volume can erase its data, or take it from another claim. So an undo makes only two: its reclaim policy
 //! becomes `Retain`, or `--rebind-volumes` hands it from the former claim to the restored one.
 
 use super::step::{Action, Former, Step};
@@ -10,10 +10,21 @@ use http::{Method, StatusCode};
 use pintle_meta::{Object, Value};
 use std::collections::HashMap;
 
-pub(super) const VOLUMES: &str = "/api/v1/persistentvolumes";
-const VOLUME_NAME: [&str; 2] = ["spec", "volumeName"];
+const VOLUMES: &str = "/api/v1/persistentvolumes";
+pub(super) const VOLUME_NAME: [&str; 2] = ["spec", "volumeName"];
 pub(super) const CLAIM_UID: [&str; 3] = ["spec", "claimRef", "uid"];
+pub(super) const CLAIM_NAMESPACE: [&str; 3] = ["spec", "claimRef", "namespace"];
 pub(super) const RECLAIM_POLICY: [&str; 2] = ["spec", "persistentVolumeReclaimPolicy"];
+/// The fields in the spec of a volume that say nothing about its disk.
+const OTHER_THAN_SOURCE: [&str; 7] = [
+    "accessModes",
+    "capacity",
+    "claimRef",
+    "mountOptions",
+    "persistentVolumeReclaimPolicy",
+    "storageClassName",
+    "volumeAttributesClassName",
+];
 
 /// Keeps the controller from erasing the disk of a PersistentVolume, which it would do at once if the claim is gone
 /// or has a new UID.
@@ -30,20 +41,11 @@ pub(super) fn retain(volume: &mut Step) {
 pub(super) const NOT_EDITED: &str =
     "a volume is never set back, because that could erase its data or take it from another claim";
 
-/// Why the update from `live` to `wanted` is not made: it could erase the data of a volume.
-pub(super) fn obstacle_to_update(former: &Former, live: &Value, wanted: &Value) -> Option<&'static str> {
-    if former.is("PersistentVolume") {
-        let mut retained = live.clone();
-        rules::set(&mut retained, &RECLAIM_POLICY, "Retain".into());
-        return (*wanted != retained).then_some(NOT_EDITED);
-    }
-
-    let replicas = |set: &Value| set["spec"]["replicas"].as_int();
-    let loses_pods =
-        replicas(wanted) < replicas(live) || wanted["spec"]["ordinals"] != live["spec"]["ordinals"];
-    let deletes_claims = wanted.text_at(&["spec", rules::CLAIM_POLICY, "whenScaled"]) == "Delete";
-    (former.is("StatefulSet") && loses_pods && deletes_claims)
-        .then_some("it is not set back, because it would delete the claims of the Pods that it loses")
+/// Whether the update from `live` to `wanted` is one of a volume, and does more than make it safer.
+pub(super) fn is_unsafe_update(former: &Former, live: &Value, wanted: &Value) -> bool {
+    let mut retained = live.clone();
+    rules::set(&mut retained, &RECLAIM_POLICY, "Retain".into());
+    former.is("PersistentVolume") && *wanted != retained
 }
 
 /// Names the existing volumes that have the CSI disk of a restored one. Only the user knows whether they may share it.
@@ -79,26 +81,35 @@ pub(super) async fn name_shared_disks(target: Target<'_>, steps: &mut [Step]) ->
     Ok(())
 }
 
-/// Sets the reclaim policy of an existing volume to `Retain`.
-pub(super) async fn protect(target: Target<'_>, volume: &mut Step) -> Result<(), StepError> {
-    let mut patch = Value::from([("metadata", Value::from([("uid", volume.uid().into())]))]);
-    rules::set(&mut patch, &RECLAIM_POLICY, "Retain".into());
-    volume.live = Some(target.patch(&volume.former.path()?, &patch).await?);
-    Ok(())
-}
+/// A claim without its disk asks for a new volume, but the controller prefers any free one of its class, whatever data that has. So
+/// such a claim is created only if there is none.
+///
+/// Upstream: persistentvolume.PersistentVolumeController.syncUnboundClaim
+pub(super) async fn keep_from_free_volumes(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepError> {
+    let unbound = Vec::from_iter(
+        steps.iter_mut().filter(|step| step.lacks_data && step.writes() && step.live.is_none()),
+    );
+    if unbound.is_empty() || target.args.keep_going {
+        return Ok(());
+    }
 
-/// Why a protected volume may lose its data anyway.
-pub(super) async fn check_protection(target: Target<'_>, volume: &Step) -> Result<Option<String>, StepError> {
-    let live = target.get(&volume.former.path()?).await?.unwrap_or_default();
-    let was_released = |volume: &Value| matches!(volume.text_at(&["status", "phase"]), "Released" | "Failed");
-    let problem = if live.text_at(&RECLAIM_POLICY) != "Retain" {
-        "it is gone, or has another reclaim policy again"
-    } else if volume.live.as_ref().is_some_and(was_released) {
-        "its claim was gone already, so its provisioner may have begun to erase it"
-    } else {
-        return Ok(None);
+    let volumes = match target.list(VOLUMES).await {
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => None,
+        other => Some(other?),
     };
-    Ok(Some(problem.to_owned()))
+    for claim in unbound {
+        let class = ["spec", "storageClassName"];
+        let could_get = |volume: &&Value| {
+            is_free_for(volume, &claim.wanted) && volume.text_at(&class) == claim.wanted.text_at(&class)
+        };
+        let which = match volumes.as_ref().map(|volumes| volumes.iter().find(could_get)) {
+            Some(Some(volume)) => format!("the free volume {}", volume.name()),
+            Some(None) => continue,
+            None => "a free volume that you may not list".to_owned(),
+        };
+        claim.fail(format!("it could get {which}, with the data of others; --keep-going creates it anyway"));
+    }
+    Ok(())
 }
 
 /// Decides which volume a removed claim gets. `restored` are the PersistentVolumes that this run is going to create.
@@ -108,56 +119,132 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
         return Ok(());
     }
     if !may_get_volume(claim) {
-        claim.differences.push(format!(
-            "without its data: the volume {name} is not that of the claim that has its name now"
-        ));
+        lose_data(claim, &format!("the volume {name} is not that of the claim that has its name now"));
         return Ok(());
     }
 
-    let path = format!("{VOLUMES}/{}", segment(&name)?);
-    let volume = match target.get(&path).await {
-        Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
-            if claim.live.is_none() && !target.args.choices.rebind_volumes {
-                return Err(StepError::Refused(format!(
-                    "you may not read the volume {name}, which may be another one now; --rebind-volumes asks for it anyway"
-                )));
-            }
-            claim.differences.push(format!("it may stay Pending: you may not read its volume {name}"));
-            return Ok(());
+    let path = path_of(&name)?;
+    let disk = match target.get(&path).await {
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => Disk::Unknown(format!(
+            "you may not read the volume {name}, which may be another one now; ask an administrator"
+        )),
+        other => {
+            let volume = other?.or_else(|| restored.iter().find(|volume| volume.name() == name).cloned());
+            Disk::find(
+                &claim.former.object,
+                claim.former_volume.as_ref(),
+                claim.live.as_ref(),
+                volume.as_ref(),
+            )
         }
-        other => other?
-            .or_else(|| restored.iter().find(|volume| volume.name() == name).cloned())
-            .unwrap_or_default(),
     };
 
-    let bound_to = volume.text_at(&CLAIM_UID);
-    let is_released = volume.text_at(&RECLAIM_POLICY) == "Retain" && bound_to == claim.uid();
-    let is_free = is_free_for(&volume, &claim.former.object);
-    let is_bound_again = claim.live.as_ref().is_some_and(|live| live.uid() == bound_to);
-
-    // Only a reference to the former claim shows that it is the same volume. A free one may have another team's data.
-    if is_free && claim.live.is_none() && !target.args.choices.rebind_volumes {
-        return Err(StepError::Refused(format!(
-            "a free volume has the name {name}, but may be another one; if it has the data of this claim, pass --rebind-volumes"
-        )));
-    }
-
-    if is_released && target.args.choices.rebind_volumes {
-        claim.remarks.push(format!("with its retained volume {name}"));
-        claim.volume = Some(path);
-    } else if is_released {
-        claim
-            .differences
-            .push(format!("it stays Pending; --rebind-volumes binds its retained volume {name}"));
-    } else if !is_free && !is_bound_again {
-        claim
-            .differences
-            .push(format!("without its data: the volume {name} is deleted, or has another claim"));
-        if matches!(claim.action, Action::Create) {
-            ask_for_empty_volume(claim);
+    let rebinds = target.args.choices.rebind_volumes;
+    match disk {
+        Disk::Bound => {}
+        Disk::Released if rebinds => {
+            claim.remarks.push(format!("with its retained volume {name}"));
+            claim.volume = Some(path);
         }
+        Disk::Released => {
+            claim
+                .differences
+                .push(format!("it stays Pending; --rebind-volumes binds its retained volume {name}"));
+        }
+        // Another claim may have used the disk in between.
+        Disk::Free if !rebinds && claim.live.is_none() => {
+            return Err(StepError::Refused(format!("its volume {name} is free; --rebind-volumes binds it")));
+        }
+        Disk::Free => {}
+        Disk::Unknown(reason) if claim.live.is_none() && !target.args.keep_going => {
+            return Err(StepError::Refused(format!("{reason}; --keep-going creates it without its data")));
+        }
+        Disk::Unknown(reason) | Disk::Lost(reason) => lose_data(claim, &reason),
     }
     Ok(())
+}
+
+/// What has become of the disk of a removed claim.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Disk {
+    /// Its volume names the claim that has taken the place of the removed one.
+    Bound,
+    /// Its volume is retained, and still names the removed claim.
+    Released,
+    /// Its volume names no claim, and has kept the data.
+    Free,
+    /// It is gone or somebody else's, for this reason.
+    Lost(String),
+    /// It may or may not have the data, for this reason.
+    Unknown(String),
+}
+
+impl Disk {
+    /// `successor` is the claim, and `volume` the PersistentVolume, that have the names of the stored ones now.
+    pub(super) fn find(
+        claim: &Value,
+        stored_volume: Option<&Former>,
+        successor: Option<&Value>,
+        volume: Option<&Value>,
+    ) -> Disk {
+        let name = claim.text_at(&VOLUME_NAME);
+        let Some(volume) = volume else { return Disk::Lost(format!("the volume {name} is deleted")) };
+        let stored = stored_volume.map(|stored| &stored.object);
+        if stored.is_some_and(|stored| stored.uid() != volume.uid() && source(stored) != source(volume)) {
+            return Disk::Lost(format!("the volume {name} has another disk now"));
+        }
+
+        let is_retained = |volume: &Value| volume.text_at(&RECLAIM_POLICY) == "Retain";
+        let bound_to = volume.text_at(&CLAIM_UID);
+        if successor.is_some_and(|successor| successor.uid() == bound_to) {
+            return Disk::Bound;
+        }
+        if bound_to == claim.uid() && is_retained(volume) {
+            return Disk::Released;
+        }
+        if bound_to == claim.uid() {
+            return Disk::Unknown(format!(
+                "its volume {name} is about to be erased; if the row `retain` is in time, run this command again"
+            ));
+        }
+        if !is_free_for(volume, claim) {
+            return Disk::Lost(format!("the volume {name} has another claim"));
+        }
+
+        // A provisioner of local disks wipes one, and then offers it again under the same name.
+        match stored {
+            Some(stored) if is_retained(stored) || (stored.uid() == volume.uid() && is_retained(volume)) => {
+                Disk::Free
+            }
+            Some(_) => {
+                Disk::Lost(format!("the volume {name} was not retained, so its disk may have been wiped"))
+            }
+            None => Disk::Unknown(format!(
+                "a free volume has the name {name}, but history does not show which disk it had"
+            )),
+        }
+    }
+}
+
+/// The fields that say which disk a volume is.
+fn source(volume: &Value) -> Value {
+    let mut spec = volume["spec"].clone();
+    for field in OTHER_THAN_SOURCE {
+        spec.take_at(&[field]);
+    }
+    spec
+}
+
+pub(super) fn path_of(volume: &str) -> Result<String, StepError> {
+    Ok(format!("{VOLUMES}/{}", segment(volume)?))
+}
+
+fn lose_data(claim: &mut Step, reason: &str) {
+    claim.lacks_data = true;
+    claim.differences.push(format!("without its data: {reason}"));
+    if matches!(claim.action, Action::Create) {
+        ask_for_empty_volume(claim);
+    }
 }
 
 /// Whether a volume exists, is not bound, and is not reserved for another claim.
@@ -218,7 +305,7 @@ pub(super) async fn check(
         return Ok(None);
     }
 
-    let volume = target.get(&format!("{VOLUMES}/{}", segment(name)?)).await?;
+    let volume = target.get(&path_of(name)?).await?;
     let is_its_own =
         volume.is_some_and(|volume| volume.text_at(&CLAIM_UID) == live.uid() || is_free_for(&volume, live));
     Ok((!is_its_own).then(|| format!("its volume {name} is not bound to it")))
@@ -246,6 +333,35 @@ mod tests {
             step(r#"{"spec":{"persistentVolumeReclaimPolicy":"Delete","claimRef":{"uid":"former"}}}"#);
         retain(&mut claimed);
         assert_eq!((claimed.wanted.text_at(&RECLAIM_POLICY), claimed.differences.len()), ("Retain", 1));
+    }
+
+    #[test]
+    fn claim_gets_only_the_disk_that_it_had() {
+        let claim = step(r#"{"metadata":{"uid":"former"},"spec":{"volumeName":"v"}}"#).former.object;
+        let volume = |uid: &str, disk: &str, policy: &str, claim: &str| {
+            let spec = format!(
+                r#"{{"csi":{{"volumeHandle":"{disk}"}},"persistentVolumeReclaimPolicy":"{policy}","claimRef":{{"uid":"{claim}"}}}}"#
+            );
+            step(&format!(r#"{{"metadata":{{"uid":"{uid}"}},"spec":{spec}}}"#)).former
+        };
+
+        for (policy_then, now, expected) in [
+            (Some("Delete"), volume("1", "a", "Retain", "former"), "Released"),
+            (Some("Delete"), volume("1", "a", "Delete", "former"), "Unknown"),
+            (Some("Delete"), volume("1", "a", "Retain", ""), "Free"),
+            (Some("Delete"), volume("2", "a", "Retain", ""), "Lost"),
+            (Some("Recycle"), volume("1", "a", "Recycle", ""), "Lost"),
+            (Some("Retain"), volume("2", "a", "Retain", ""), "Free"),
+            (Some("Retain"), volume("2", "b", "Retain", ""), "Lost"),
+            (Some("Retain"), volume("2", "b", "Retain", "former"), "Lost"),
+            (Some("Retain"), volume("1", "a", "Retain", "theirs"), "Lost"),
+            (None, volume("1", "a", "Retain", "former"), "Released"),
+            (None, volume("1", "a", "Retain", ""), "Unknown"),
+        ] {
+            let stored = policy_then.map(|policy| volume("1", "a", policy, "former"));
+            let found = format!("{:?}", Disk::find(&claim, stored.as_ref(), None, Some(&now.object)));
+            assert!(found.starts_with(expected), "{policy_then:?}, {:?}: {found}", now.object);
+        }
     }
 
     #[test]

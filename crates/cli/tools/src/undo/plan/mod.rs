@@ -9,16 +9,19 @@ mod file;
 mod later_changes;
 mod preconditions;
 mod records;
-mod rescue;
 mod updates;
+mod waiting;
 
 pub(super) use collected::Dependents;
 pub(super) use file::PlanFile;
 
+use super::claims::LiveClaims;
 use super::helm::Record;
 use super::rules::{self, Phase};
-use super::step::{Action, Step};
-use super::{REQUESTS_AT_ONCE, StepError, Target, Work, namespaces, refusals, verify, volumes};
+use super::step::{Action, Progress, Step};
+use super::{
+    REQUESTS_AT_ONCE, StepError, Target, Work, edits, namespaces, refusals, retention, verify, volumes,
+};
 use crate::api_client::segment;
 use crate::history_client::collection_path;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -38,6 +41,8 @@ pub(super) struct Plan {
     pub(super) skipped: Vec<Step>,
     /// Why nothing must be written.
     pub(super) refusal: Option<Failure>,
+    /// The volumes that an earlier run has retained.
+    pub(super) retained: Vec<String>,
 }
 
 /// Completes the steps, and sorts them into the order in which they are carried out. `dependents` are those of the new
@@ -64,9 +69,11 @@ pub(super) async fn make(
     skip_workloads_of_other_owners(steps);
     dependents::hold_back(steps, &skipped);
 
-    let mut rescues = rescue::steps_for(target, steps, &mut work.notes).await?;
-    skipped.extend(leave_out(&mut rescues, titles));
-    steps.splice(..0, rescues);
+    let live = LiveClaims::read(target, steps).await?;
+    let mut retention = retention::plan(target, steps, &live, &mut work.notes).await?;
+    waiting::hold_back(target, steps, &work.claims, &live).await?;
+    skipped.extend(leave_out(&mut retention.steps, titles));
+    steps.splice(..0, retention.steps);
 
     if let Some(preconditions) = saved {
         preconditions.check(target, steps).await?;
@@ -88,7 +95,8 @@ pub(super) async fn make(
     if !target.args.apply {
         dry_runs::creates_and_deletions(target, steps).await;
     }
-    Ok(Plan { skipped, refusal: unreadable.or(recreated) })
+    let unprotected = retention::refusal(target, steps, &live.hidden).await;
+    Ok(Plan { skipped, refusal: unreadable.or(recreated).or(unprotected), retained: retention.earlier })
 }
 
 /// A removed object stays in the plan, so that its dependents are skipped with it. The others are returned.
@@ -103,6 +111,7 @@ fn leave_out(steps: &mut Vec<Step>, titles: &[String]) -> Vec<Step> {
 
 /// The row of a step that the user has left out.
 pub(super) fn as_skipped(mut step: Step) -> Step {
+    step.progress = Progress::Planned;
     step.remarks.clear();
     step.differences.clear();
     step.skip("--skip leaves it out");
@@ -136,6 +145,7 @@ async fn plan_steps(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepEr
             .filter(|step| step.former.is("PersistentVolume") && matches!(step.action, Action::Create));
         restored_volumes.extend(volumes.map(|step| step.wanted.clone()));
     }
+    volumes::keep_from_free_volumes(target, steps).await?;
     volumes::name_shared_disks(target, steps).await
 }
 
@@ -322,6 +332,9 @@ async fn plan_creation(
         return Ok(());
     }
 
+    if step.former.is("ServiceAccount") {
+        name_pods_with_former_tokens(target, step).await?;
+    }
     if step.former.is("PersistentVolume") {
         volumes::retain(step);
     }
@@ -348,6 +361,27 @@ async fn name_orphans_of_job(target: Target<'_>, step: &mut Step) -> Result<(), 
         let text = format!("its former Pod {namespace}/{} still runs, so its work is done twice", pod.name());
         step.differences.push(text);
     }
+    Ok(())
+}
+
+/// A token names the UID of its ServiceAccount, and a kubelet replaces a token only when it is about to expire.
+async fn name_pods_with_former_tokens(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
+    let account = &step.former.object;
+    let pods = collection_path("v1", account.namespace(), "pods")?;
+    let selector = format!("status.phase%3DRunning,spec.serviceAccountName%3D{}", segment(account.name())?);
+    let affected = match target.get(&format!("{pods}?fieldSelector={selector}")).await {
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => "its running Pods".to_owned(),
+        other => {
+            let pods = other?.unwrap_or_default();
+            let names = Vec::from_iter(pods.items_at(&["items"]).iter().map(|pod| pod.name().to_owned()));
+            if names.is_empty() {
+                return Ok(());
+            }
+            format!("the Pods {}", edits::listed(names))
+        }
+    };
+    step.remarks
+        .push(format!("its former tokens stay invalid, so restart {affected}, or their requests get 401"));
     Ok(())
 }
 

@@ -33,6 +33,7 @@ enum Write {
     Update(Version),
     Delete(Version),
     Replace(Version),
+    /// Only in plans of 0.5. A volume is retained whether or not the plan has its row.
     Retain,
 }
 
@@ -153,7 +154,6 @@ impl Write {
             (Action::Create, _, None) => Some(Write::Create),
             (Action::Update(_), Some(live), _) => Some(Write::Update(Version::of(live))),
             (Action::Delete, Some(live), _) => Some(Write::Delete(Version::of(live))),
-            (Action::Retain, _, _) => Some(Write::Retain),
             _ => None,
         }
     }

@@ -28,11 +28,11 @@ pub(super) async fn plan(
         step.action = Action::SetBack(undone_edits.to_vec());
         return Ok(());
     }
-    if let Some(obstacle) = volumes::obstacle_to_update(&step.former, live, &undone.object) {
+    if volumes::is_unsafe_update(&step.former, live, &undone.object) {
         step.action = Action::Skip;
         step.mismatch = None;
         step.later_fields = None;
-        step.differences.push(format!("{obstacle}: {fields}"));
+        step.differences.push(format!("{}: {fields}", volumes::NOT_EDITED));
         return Ok(());
     }
     step.remarks.insert(0, fields);

@@ -4,13 +4,14 @@ mod dependents;
 mod losses;
 mod offspring;
 mod releases;
+mod revisions;
 mod selection;
 mod steps;
 
 use super::helm::{Record, Release, UNSEEN_OBJECTS};
 use super::removals::read_changes;
 use super::step::{Former, Step};
-use super::{Findings, UndoArgs, Work, caller, missing, refusals, rules};
+use super::{Findings, Target, UndoArgs, Work, caller, claims, missing, refusals, retention, rules};
 use crate::history_client::{
     HistoryClient, Moment, NamedObject, Needs, Notes, Parameters, SourceArgs, since,
 };
@@ -19,6 +20,7 @@ use pintle_command::failure::Failure;
 use pintle_command::runtime;
 use pintle_meta::Object;
 use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange, When};
+use revisions::Revisions;
 use selection::{Role, Selection};
 use std::collections::HashSet;
 use tokio::runtime::Builder;
@@ -29,6 +31,7 @@ Examples:
   pintle revert deploy/web -n shop --since 20m
   pintle revert --user system:serviceaccount:ci:deploy --since 1h --apply
   pintle revert -A --since 2h --all-users --archive s3://backups/prod
+  pintle revert namespace/shop --revisions 8812,8820-8831
   pintle revert namespace/shop --since 2h --save-plan plan.json
   pintle revert --plan plan.json --apply
 
@@ -40,8 +43,8 @@ You need the verb get on the non-resource URL /debug/history.";
 
 /// Arguments of `pintle revert`.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("scope").args(["object", "namespace", "all_namespaces", "user", "plan"]).required(true).multiple(true))]
-#[command(group = ArgGroup::new("selection").args(["all_namespaces", "since", "until", "user", "field_manager", "all_users", "delete_created"]).multiple(true).conflicts_with("plan"))]
+#[command(group = ArgGroup::new("scope").args(["object", "namespace", "all_namespaces", "user", "plan", "retained_volumes"]).required(true).multiple(true))]
+#[command(group = ArgGroup::new("selection").args(["all_namespaces", "since", "until", "revisions", "user", "field_manager", "all_users", "delete_created"]).multiple(true).conflicts_with("plan"))]
 pub struct RevertArgs {
     /// A namespace with its objects, or one object; by default all of --namespace, or of the cluster
     #[arg(value_name = "RESOURCE/NAME", num_args = 1..=2)]
@@ -51,16 +54,19 @@ pub struct RevertArgs {
     all_namespaces: bool,
     /// Undo the changes after this moment: 20m, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812
     #[arg(long, visible_alias = "to", alias = "at", value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse)]
-    #[arg(required_unless_present = "plan")]
+    #[arg(required_unless_present_any = ["plan", "revisions", "retained_volumes"])]
     since: Option<Moment>,
     /// Keep the changes after this moment
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse)]
     until: Option<Moment>,
+    /// Undo exactly the changes with these revisions, by any user: 8812,8820-8831
+    #[arg(long, value_name = "LIST", value_parser = Revisions::parse)]
+    #[arg(conflicts_with_all = ["since", "until", "user", "field_manager"])]
+    revisions: Option<Revisions>,
     /// Undo only the changes of this user, as `pintle history` names it; may be repeated
     #[arg(long, value_name = "NAME")]
     user: Vec<String>,
-    /// Undo only the changes of this field manager, and all deletions without a known user, as with kube-apiserver;
-    /// may be repeated
+    /// Undo only the changes of this field manager, as with kube-apiserver; may be repeated
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     field_manager: Vec<String>,
     /// Undo the changes of everybody; needed if several users have made them
@@ -69,6 +75,10 @@ pub struct RevertArgs {
     /// Delete or replace the objects that the changes have created, unless data or older objects would go with them
     #[arg(long)]
     delete_created: bool,
+    /// Give these volumes the reclaim policy that they had before an undo retained them, unless their claims are going
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', hide_short_help = true)]
+    #[arg(conflicts_with_all = ["object", "selection", "plan", "save_plan", "output"])]
+    retained_volumes: Vec<String>,
     #[command(flatten)]
     undo: UndoArgs,
     #[command(flatten)]
@@ -90,8 +100,17 @@ async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
 
     let mut notes = Notes::default();
     let client = HistoryClient::connect(&args.source, Needs::Cluster, &mut notes).await?;
-    let start = client.resolve(args.since.as_ref().expect("clap requires it without --plan"))?;
-    let until = args.until.as_ref().map(|until| client.resolve(until)).transpose()?;
+    if !args.retained_volumes.is_empty() {
+        return retention::reset(Target::new(&client, &args.undo), &args.retained_volumes).await;
+    }
+
+    let (start, until) = match &args.revisions {
+        Some(revisions) => (When::Revision(revisions.first() - 1), Some(When::Revision(revisions.last()))),
+        None => (
+            client.resolve(args.since.as_ref().expect("clap requires it without the other forms"))?,
+            args.until.as_ref().map(|until| client.resolve(until)).transpose()?,
+        ),
+    };
     check_period(start, until)?;
     if args.undo.apply || args.undo.save_plan.is_some() {
         args.since.iter().chain(&args.until).try_for_each(|moment| client.check_for_writing(moment))?;
@@ -115,7 +134,7 @@ async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
     });
     let (dependents, protected) = dependents::of(&changes, &roles)?;
     let findings = Findings {
-        fixed_flags: fixed_period(&changes, &roles),
+        fixed_flags: fixed_period(&changes, &roles).filter(|_| args.revisions.is_none()),
         refusal: refusal_for_gap(&notes, until).or_else(|| selection.objection(&changes, &roles)),
         removed,
         dependents: (!notes.is_restricted && changes.iter().all(|change| change.problem.is_none()))
@@ -123,15 +142,15 @@ async fn run_command(args: &RevertArgs) -> Result<(), Failure> {
     };
 
     let until = until.map(|until| format!(" until {until}")).unwrap_or_default();
-    let heading = format!("The changes since {start}{until}:");
+    let heading = match &args.revisions {
+        Some(revisions) => format!("The changes with the revisions {revisions}:"),
+        None => format!("The changes since {start}{until}:"),
+    };
     let unreadable = unreadable(&changes, &roles, &steps);
-    super::run(
-        &client,
-        &args.undo,
-        Work { heading, steps, unreadable, protected, notes, ..Work::default() },
-        findings,
-    )
-    .await
+    let claims = claims::read_removed(&client, &steps).await?;
+    let mut work = Work { heading, steps, unreadable, protected, claims, notes, ..Work::default() };
+    claims::read_volumes(&client, &mut work).await;
+    super::run(&client, &args.undo, work, findings).await
 }
 
 /// The changes in the scope, and those that may belong to them. Oldest first. Only keys with a change can differ from their stored

@@ -14,7 +14,7 @@ use std::collections::{HashMap, HashSet};
 pub(super) fn select_whole(
     changes: &[ObjectChange],
     roles: &mut [Role],
-    is_early_enough: impl Fn(&ObjectChange) -> bool,
+    is_in_period: impl Fn(&ObjectChange) -> bool,
 ) -> Result<(), Failure> {
     let mut running = running_at_start(changes)?;
     let mut selected = HashSet::new();
@@ -41,7 +41,7 @@ pub(super) fn select_whole(
         let run = (release, change.author.as_ref().map(ToString::to_string));
         if *role == Role::Selected {
             selected.insert(run);
-        } else if is_early_enough(change) {
+        } else if is_in_period(change) {
             candidates.push((run, role));
         }
     }

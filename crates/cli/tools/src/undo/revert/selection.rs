@@ -37,11 +37,15 @@ impl Selection<'_> {
         let mut removed = HashSet::new();
 
         for change in changes {
-            let is_wanted = self.scope.contains(change) && self.is_early_enough(change);
+            let is_wanted = self.scope.contains(change) && self.is_in_period(change);
             let is_named = is_wanted && matches!(self.scope, Scope::Object(_)) && change.is_removal();
             let is_routine = !is_named && is_routine(change)?;
+            // A revision names one change, so a second run can't take the first one for it.
+            let is_listed = is_wanted && self.args.revisions.is_some() && !change.is_by_controller;
 
-            let role = if self.is_own(change, removed.contains(&change.key()))? || is_routine {
+            let role = if is_listed && !is_routine {
+                Role::Selected
+            } else if self.is_own(change, removed.contains(&change.key()))? || is_routine {
                 Role::Incidental
             } else if is_wanted && self.matches_flags(change) {
                 Role::Selected
@@ -62,8 +66,10 @@ impl Selection<'_> {
             self.select_consequences(changes, &mut roles)?;
         }
         if !matches!(self.scope, Scope::Object(_)) {
-            releases::select_whole(changes, &mut roles, |change| self.is_early_enough(change))?;
+            releases::select_whole(changes, &mut roles, |change| self.is_in_period(change))?;
         }
+
+        leave_consequences_to_their_causes(changes, &mut roles)?;
 
         let foreign = changes.iter().zip(&roles).filter(|(_, role)| **role == Role::Foreign);
         let unattributed = foreign.filter(|(change, _)| self.may_be_wanted(change)).count();
@@ -89,7 +95,7 @@ impl Selection<'_> {
         let is_cause = |position: &usize| {
             let change = &changes[indexes[*position]];
             roles[indexes[*position]] == Role::Foreign
-                && self.is_early_enough(change)
+                && self.is_in_period(change)
                 && self.matches_flags(change)
         };
         let causes = (0..removals.len()).filter(is_cause).collect();
@@ -105,10 +111,13 @@ impl Selection<'_> {
     /// Whether the flags might select the change if its user were known.
     pub(super) fn may_be_wanted(&self, change: &ObjectChange) -> bool {
         let may_match = !self.args.user.is_empty() || change.managers.is_empty();
-        self.scope.contains(change) && self.is_early_enough(change) && change.author.is_none() && may_match
+        self.scope.contains(change) && self.is_in_period(change) && change.author.is_none() && may_match
     }
 
-    fn is_early_enough(&self, change: &ObjectChange) -> bool {
+    fn is_in_period(&self, change: &ObjectChange) -> bool {
+        if let Some(revisions) = &self.args.revisions {
+            return revisions.contains(change.revision);
+        }
         match self.until {
             Some(When::Time(until)) => change.just_before < until,
             Some(When::Revision(until)) => change.revision <= until,
@@ -126,8 +135,7 @@ impl Selection<'_> {
             change.author.as_ref().is_some_and(|author| users.iter().any(|user| author.is(user)));
         let is_by_manager = change.managers.iter().any(|manager| managers.contains(manager))
             || (helm::is_among(managers) && helm::is_among(&change.managers));
-        let is_anonymous_deletion = change.author.is_none() && change.is_removal() && !managers.is_empty();
-        is_by_user || is_by_manager || is_anonymous_deletion
+        is_by_user || is_by_manager
     }
 
     /// A second run must not undo the first one. Any client can choose the name of a field manager, so the user must
@@ -171,12 +179,25 @@ impl Selection<'_> {
 
         let selected = changes.iter().zip(roles).filter(|(_, role)| **role == Role::Selected);
         let flags = flags_for(selected.map(|(change, _)| change).filter(|change| !change.is_by_controller));
-        let has_choice =
-            self.args.all_users || !self.args.user.is_empty() || !self.args.field_manager.is_empty();
+        let RevertArgs { all_users, revisions, user, field_manager, .. } = self.args;
+        let has_choice = *all_users || revisions.is_some() || !user.is_empty() || !field_manager.is_empty();
         let help = format!("choose with {}, or pass --all-users", flags.join(" or "));
         (flags.len() > 1 && !has_choice)
             .then(|| Failure::with_help("several users have made these changes", &help))
     }
+}
+
+/// A deletion without a known user that follows from a selected one is the work of the garbage collector, and comes back with it.
+fn leave_consequences_to_their_causes(changes: &[ObjectChange], roles: &mut [Role]) -> Result<(), Failure> {
+    let (indexes, removals): (Vec<usize>, Vec<Removal>) = removals_in(changes)?.into_iter().unzip();
+    let causes = (0..removals.len()).filter(|position| roles[indexes[*position]] == Role::Selected).collect();
+
+    for (index, is_caused) in indexes.iter().zip(caused_by(&removals, causes)) {
+        if is_caused && roles[*index] == Role::Foreign && changes[*index].author.is_none() {
+            roles[*index] = Role::Incidental;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a change with neither a user nor a field manager is probably the everyday work of a controller, such as

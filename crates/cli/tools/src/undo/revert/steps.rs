@@ -95,6 +95,7 @@ pub(super) fn make(
         let foreign = last_foreign.get(&key).copied().filter(|change| change.revision > first.revision);
         let Some(mut step) = step_for(events, foreign, args) else { continue };
 
+        step.revision = first.revision - 1;
         step.is_named = matches!(scope, Scope::Object(_)) && scope.contains(first);
         if matches!(step.action, Action::Create)
             && !step.is_named

@@ -6,7 +6,7 @@ mod surroundings;
 use super::missing::{self, Removed};
 use super::removals::{Removal, add_gaps, caused_by, parse_object, read_changes, removals_in};
 use super::step::{Action, Former, Step};
-use super::{Findings, UndoArgs, Work, refusals};
+use super::{Findings, Target, UndoArgs, Work, claims, refusals};
 use crate::history_client::{
     ARCHIVE_HEADING, HistoryClient, Moment, NamedObject, Needs, Notes, STORED_OBJECTS, SourceArgs, at, since,
 };
@@ -37,7 +37,7 @@ Examples:
 
 Without --apply, it only prints a plan. Without --overwrite, it changes no existing
 object, so it is safe to run again. It succeeds only if it has read all selected
-objects back and found them as they were. It does not bring back the data of volumes.
+objects back and found them as they were. A workload waits for the disks that it had.
 A time without a date, such as 23:50, means the most recent one.
 Without --from or --archive, you need the verb get on the URL /debug/history.";
 
@@ -117,10 +117,14 @@ async fn run_command(args: &UndeleteArgs, manifests: &[Manifest]) -> Result<(), 
         return Err(failed("no object is named"));
     }
 
-    let (work, findings) = match &args.from {
+    let (mut work, findings) = match &args.from {
         Some(from) => (snapshot::select(&client, args, from, when, &objects).await?, Findings::default()),
         None => select_in_history(&client, when, &objects, notes).await?,
     };
+    claims::select_with_workloads(Target::new(&client, &args.undo), &mut work).await.map_err(failed)?;
+    if args.from.is_none() {
+        claims::read_volumes(&client, &mut work).await;
+    }
     super::run(&client, &args.undo, work, findings).await
 }
 
@@ -166,7 +170,7 @@ async fn select_in_history(
     };
     let unreadable: BTreeSet<String> =
         selections.iter().flat_map(|selected| selected.unreadable.clone()).collect();
-    let work = Work {
+    let mut work = Work {
         heading,
         unreadable: Vec::from_iter(unreadable),
         may_lack_dependents: selections.iter().any(|selected| selected.may_lack_dependents),
@@ -174,6 +178,7 @@ async fn select_in_history(
         notes,
         ..Work::default()
     };
+    work.claims = claims::read_removed(client, &work.steps).await?;
     Ok((work, findings))
 }
 
@@ -234,6 +239,10 @@ async fn select(
         surroundings.apply_later_changes(&mut steps, &elsewhere, notes).await?;
     } else if is_namespace {
         removed = surroundings.removed_shortly_before(notes).await;
+    }
+
+    for step in &mut steps {
+        step.revision = report.revision;
     }
 
     let near: HashSet<&str> = steps.iter().map(|step| step.former.place()).chain([""]).collect();

@@ -7,25 +7,29 @@
 use super::{UndeleteArgs, WITHOUT_NOISE};
 use crate::ctl::copy::{self, Source};
 use crate::history_client::{HistoryClient, NamedObject};
+use crate::undo::claims::{self, StoredClaim};
 use crate::undo::helm::{self, Release};
 use crate::undo::removals::{Removal, caused_by};
 use crate::undo::step::{Action, Former, Step};
-use crate::undo::{NO_NAMESPACE, Work, rules};
+use crate::undo::{NO_NAMESPACE, Work, rules, volumes};
 use bytes::Bytes;
 use pintle_archive::Target;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::printable;
-use pintle_history::{ObjectKey, Objects, Unreadable};
+use pintle_history::{Decoded, ObjectKey, Objects, Unreadable};
 use pintle_meta::{Object, Value};
 use pintle_raftstore::key_index::Record;
 use pintle_reports::history::{NamespaceIdentity, When};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
 /// The annotations that [`Release::of_object`] reads.
 const RELEASE_ANNOTATIONS: [&str; 2] = ["meta.helm.sh/release-name", "meta.helm.sh/release-namespace"];
+const UNKNOWN_FIELDS: &str = "it had fields that this release of Pintle does not know, and lacks them";
+/// What the keys begin with that API servers keep for themselves, and that have as many parts as the key of an object.
+const SERVER_KEYS: [&str; 2] = ["pintle-", "apiextensions-"];
 
 /// The objects of one cluster in the source.
 struct Stored<'a> {
@@ -44,6 +48,8 @@ struct Index {
     /// The positions of the named objects.
     named: Vec<usize>,
     unreadable: Vec<(ObjectKey, Unreadable)>,
+    /// The keys, without the storage prefix, that have the form of a namespaced object, and no resource that this release knows.
+    unknown: Vec<String>,
 }
 
 pub(super) async fn select(
@@ -79,7 +85,7 @@ pub(super) async fn select(
         heading: printable(&format!("The objects of {from}, {}:", source.describe_moment())),
         ..Work::default()
     };
-    work.steps = stored.steps(&index, &is_selected).await?;
+    (work.steps, work.claims.stored) = stored.steps(&index, &is_selected).await?;
     // Only the content of a record says which of the releases with its name it belongs to.
     let namespaces = index.named_namespaces();
     work.steps.retain(|step| {
@@ -91,6 +97,7 @@ pub(super) async fn select(
                 .is_some_and(|release| namespaces.contains(release.namespace.as_str()))
     });
     index.add_unreadable(&mut work);
+    index.add_unknown_resources(&mut work);
     if work.steps.iter().any(|step| step.former.is("Namespace")) {
         work.notes.add_remark(WITHOUT_NOISE);
     }
@@ -102,17 +109,27 @@ fn is(named: &NamedObject, key: &ObjectKey) -> bool {
 }
 
 impl Stored<'_> {
-    /// Passes each wanted object to `visit`, with its key in storage.
+    /// Passes each wanted object to `visit`, with its key in storage. Returns the keys of unknown resources.
     async fn visit(
         &self,
-        is_wanted: impl Fn(&Bytes, &ObjectKey) -> bool + Send,
-        mut visit: impl FnMut(Bytes, ObjectKey, Result<Value, Unreadable>) + Send,
-    ) -> Result<(), Failure> {
+        is_wanted: impl Fn(&Bytes, &ObjectKey) -> bool + Sync,
+        mut visit: impl FnMut(Bytes, ObjectKey, Result<Decoded, Unreadable>) + Send,
+    ) -> Result<Vec<String>, Failure> {
         let objects = &self.objects;
-        let mut decode = move |record: Record| {
-            let Some(key) = objects.key_of(&record.key).filter(|key| is_wanted(&record.key, key)) else {
+        let mut unknown = Vec::new();
+        let mut decode = |record: Record| {
+            let Some(key) = objects.key_of(&record.key) else {
+                let path = String::from_utf8_lossy(&record.key[self.prefix.len()..]);
+                let is_of_servers = SERVER_KEYS.iter().any(|start| path.starts_with(start));
+                if path.split('/').count() == 3 && !is_of_servers {
+                    unknown.push(path.into_owned());
+                }
                 return Ok(());
             };
+            if !is_wanted(&record.key, &key) {
+                return Ok(());
+            }
+
             let revision = record.version.at.revision;
             let record = pintle_archive::Record {
                 key: record.key,
@@ -125,7 +142,8 @@ impl Stored<'_> {
             Ok(())
         };
         // The path is only for errors of the visitor, which has none.
-        self.source.visit(self.prefix, Path::new(""), &mut decode).await
+        self.source.visit(self.prefix, Path::new(""), &mut decode).await?;
+        Ok(unknown)
     }
 
     async fn index(&self, named: &[NamedObject]) -> Result<Index, Failure> {
@@ -138,8 +156,8 @@ impl Stored<'_> {
         };
 
         let mut index = Index::default();
-        let add = |stored_key, key: ObjectKey, object: Result<Value, Unreadable>| match object {
-            Ok(object) => {
+        let add = |stored_key, key: ObjectKey, object: Result<Decoded, Unreadable>| match object {
+            Ok(Decoded { object, .. }) => {
                 index.named.extend(is_named(&key).then_some(index.keys.len()));
                 index.keys.push(stored_key);
                 let former = Former {
@@ -152,11 +170,16 @@ impl Stored<'_> {
             }
             Err(error) => index.unreadable.push((key, error)),
         };
-        self.visit(is_wanted, add).await?;
-        Ok(index)
+        let unknown = self.visit(is_wanted, add).await?;
+        Ok(Index { unknown, ..index })
     }
 
-    async fn steps(&self, index: &Index, is_selected: &[bool]) -> Result<Vec<Step>, Failure> {
+    /// The steps of the selected objects, and all claims of their namespaces.
+    async fn steps(
+        &self,
+        index: &Index,
+        is_selected: &[bool],
+    ) -> Result<(Vec<Step>, Vec<StoredClaim>), Failure> {
         let namespaces =
             index.outlines.iter().map(|outline| &outline.former).filter(|former| former.is("Namespace"));
         let uids: HashMap<&str, &str> =
@@ -164,24 +187,65 @@ impl Stored<'_> {
         let positions: HashMap<&Bytes, usize> =
             index.keys.iter().zip(0..).filter(|(_, position)| is_selected[*position]).collect();
 
+        let places: HashSet<&str> =
+            positions.values().map(|position| index.outlines[*position].former.object.namespace()).collect();
+        let is_wanted = |stored_key: &Bytes, key: &ObjectKey| {
+            positions.contains_key(stored_key)
+                || key.resource == "persistentvolumes"
+                || (key.resource == "persistentvolumeclaims" && places.contains(key.namespace.as_str()))
+        };
+
         let mut steps = Vec::new();
+        let mut stored_claims = Vec::new();
+        let mut stored_volumes = HashMap::new();
         let mut failure = None;
-        let add = |stored_key: Bytes, key: ObjectKey, object: Result<Value, Unreadable>| match object {
-            Ok(object) => {
-                // An object that has outlived its namespace has a UID that matches no other one.
-                let uid = uids.get(key.namespace.as_str()).copied().unwrap_or_default().to_owned();
-                let namespace = Some(NamespaceIdentity { uid, is_current: false });
-                let former = Former { object, plural: key.plural, is_custom: key.is_custom, namespace };
-                steps.push(Step {
-                    is_named: index.named.contains(&positions[&stored_key]),
-                    ..Step::new(former, Action::Create)
+        let add = |stored_key: Bytes, key: ObjectKey, object: Result<Decoded, Unreadable>| {
+            let Decoded { object, has_unknown_fields } = match object {
+                Ok(decoded) => decoded,
+                // A KMS plugin has failed since the first pass.
+                Err(error) if positions.contains_key(&stored_key) => {
+                    failure = Some(failed(error));
+                    return;
+                }
+                // The first pass has reported such a claim, and the disk of such a volume stays unknown.
+                Err(_) => return,
+            };
+
+            // An object that has outlived its namespace has a UID that matches no other one.
+            let uid = uids.get(key.namespace.as_str()).copied().unwrap_or_default().to_owned();
+            let namespace = Some(NamespaceIdentity { uid, is_current: false });
+            let former = Former { object, plural: key.plural, is_custom: key.is_custom, namespace };
+            if former.is("PersistentVolume") {
+                stored_volumes.insert(former.object.name().to_owned(), former.clone());
+            } else if claims::has_data(&former) {
+                stored_claims.push(StoredClaim {
+                    former: former.clone(),
+                    volume: None,
+                    revisions: 0..u64::MAX,
                 });
             }
-            // A KMS plugin has failed since the first pass.
-            Err(error) => failure = Some(failed(error)),
+
+            if let Some(position) = positions.get(&stored_key) {
+                let mut step =
+                    Step { is_named: index.named.contains(position), ..Step::new(former, Action::Create) };
+                step.differences.extend(has_unknown_fields.then(|| UNKNOWN_FIELDS.to_owned()));
+                steps.push(step);
+            }
         };
-        self.visit(|stored_key, _| positions.contains_key(stored_key), add).await?;
-        failure.map_or(Ok(steps), Err)
+        self.visit(is_wanted, add).await?;
+        if let Some(failure) = failure {
+            return Err(failure);
+        }
+
+        let volume_of =
+            |claim: &Former| stored_volumes.get(claim.object.text_at(&volumes::VOLUME_NAME)).cloned();
+        for step in steps.iter_mut().filter(|step| claims::has_data(&step.former)) {
+            step.former_volume = volume_of(&step.former);
+        }
+        for claim in &mut stored_claims {
+            claim.volume = volume_of(&claim.former);
+        }
+        Ok((steps, stored_claims))
     }
 }
 
@@ -272,6 +336,20 @@ impl Index {
                 || helm::Record::of(former).is_some_and(|record| names.contains(&record.release_name))
         };
         self.named.iter().copied().chain((0..self.outlines.len()).filter(is_of_release)).collect()
+    }
+
+    /// A later Kubernetes version may have further resources, whose objects a named namespace has had.
+    fn add_unknown_resources(&self, work: &mut Work) {
+        let namespaces = self.named_namespaces();
+        let resources = self.unknown.iter().filter_map(|path| {
+            let (resource, rest) = path.split_once('/')?;
+            namespaces.contains(rest.split_once('/')?.0).then_some(resource)
+        });
+        for resource in BTreeSet::from_iter(resources) {
+            work.notes.add_omission(format!(
+                "This release of Pintle does not know the resource {resource}, so its objects do not come back."
+            ));
+        }
     }
 
     /// An object that can't be read may be a dependent. It counts as selected where other objects are selected.

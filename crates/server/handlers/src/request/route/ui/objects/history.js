@@ -55,7 +55,9 @@ function historyItem(change) {
  * @type {(change: Change) => string}
  */
 function historyTime(change) {
-  return change.isTimeExact ? formatTime(change.justBefore) : `before ${formatTime(change.time)}`;
+  // History knows a time only to about a second, and its milliseconds differ from one request to the next.
+  const inSeconds = (millis) => formatTime(millis).replace(/\.\d{3}/, "");
+  return change.isTimeExact ? inSeconds(change.justBefore) : `before ${inSeconds(change.time + 999)}`;
 }
 
 function historyUser({ author }) {

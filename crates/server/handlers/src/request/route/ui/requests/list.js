@@ -5,31 +5,33 @@ const REQUESTS_MAX = 300;
 // Each reason costs a request, so a flood of rejections must not make the page flood too.
 const REASONS_PER_POLL = 10;
 
-// The listed requests that have failed, and whose reason is not loaded yet, each with the element for it.
-let missingReasons = [];
-
 async function refreshRequests(state, isShown) {
   await collectRequests(state.requests, isShown);
   if (!isShown) return;
 
+  listUnlessPaused();
+  const missing = recentRequests().filter((request) => request.isTraced && hasFailed(request) && request.reason === undefined);
+  await Promise.all(takeRarest(missing).map(loadReason));
+  // The filter may match these reasons.
+  listUnlessPaused();
+}
+
+function listUnlessPaused() {
   if (!byId("paused").checked) {
     listNewRequests();
   }
-
-  missingReasons = missingReasons.filter(({ place }) => place.isConnected);
-  await Promise.all(takeRarest(missingReasons).map(showReason));
 }
 
 // A flood of one user's failures must not delay the reason of another failure. Among equals, the newest come first.
 function takeRarest(missing) {
   const counts = new Map();
-  const keyOf = ({ request }) => `${request.code} ${request.user}`;
-  for (const failure of missing) {
-    counts.set(keyOf(failure), (counts.get(keyOf(failure)) ?? 0) + 1);
+  const keyOf = (request) => `${request.code} ${request.user}`;
+  for (const request of missing) {
+    counts.set(keyOf(request), (counts.get(keyOf(request)) ?? 0) + 1);
   }
 
-  missing.sort((a, b) => counts.get(keyOf(b)) - counts.get(keyOf(a)) || a.request.id - b.request.id);
-  return missing.splice(-REASONS_PER_POLL);
+  missing.sort((a, b) => counts.get(keyOf(b)) - counts.get(keyOf(a)) || a.id - b.id);
+  return missing.slice(-REASONS_PER_POLL);
 }
 
 // Existing rows stay, so that the keyboard keeps its place.
@@ -55,13 +57,13 @@ function listNewRequests() {
 
 function matchesFilter(request) {
   const text = byId("requests-filter").value.trim().toLowerCase();
-  return [request.method, request.path, request.user, request.code].join(" ").toLowerCase().includes(text);
+  return [request.method, request.path, request.user, request.code, request.reason].join(" ").toLowerCase().includes(text);
 }
 
 function requestRow(request) {
   const clock = request.isTraced ? formatClock(request.date) : `~${formatClock(request.date)}`;
   const button = element("button", {}, wrapping(requestTarget(request)));
-  const reason = element("div", { className: "reason" });
+  const reason = element("div", { className: "reason" }, request.reason ?? "");
   const target = element("div", {}, button, reason);
   const user = wrapping(request.user ?? "");
 
@@ -73,19 +75,16 @@ function requestRow(request) {
     row.ariaCurrent = "true";
     chooseRequest(request);
   });
-  if (request.isTraced && hasFailed(request)) {
-    missingReasons.push({ request, place: reason });
-  }
   return row;
 }
 
-async function showReason({ request, place }) {
+async function loadReason(request) {
   try {
-    const trace = await loadTrace(request);
-    place.textContent = printable(rejectionReason(trace));
+    request.reason = printable(rejectionReason(await loadTrace(request)));
   } catch (error) {
-    place.textContent = `The reason is unknown: ${error.message}`;
+    request.reason = `The reason is unknown: ${error.message}`;
   }
+  request.row?.querySelector(".reason").replaceChildren(request.reason);
 }
 
 function listRequestsAgain() {

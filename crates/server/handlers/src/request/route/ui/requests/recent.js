@@ -51,13 +51,18 @@ async function collectTraces() {
 // A known request keeps its object, and so what the page has noted in it. Both IDs count: clients may choose audit
 // IDs, and the numbers of traces start again with the server.
 function keepKnown(known, seen) {
-  const keyOf = (request) => `${request.id} ${request.auditID}`;
+  const keyOf = (request) => `${request.id} ${request.auditID} ${request.time}`;
   const knownByKey = new Map(known.map((request) => [keyOf(request), request]));
   return seen.map((request) => knownByKey.get(keyOf(request)) ?? request);
 }
 
-function loadTrace(request) {
-  return getJson(`/debug/trace?id=${request.id}`);
+// The number of a trace may be that of another request, because the numbers start again with the server.
+async function loadTrace(request) {
+  const trace = await getJson(`/debug/trace?id=${request.id}`);
+  if (trace.auditID !== request.auditID || trace.time !== request.time) {
+    throw new Error("its trace is gone, because the server has restarted, or another one has responded");
+  }
+  return trace;
 }
 
 // The code is 0 if the client has disconnected.

@@ -1,53 +1,36 @@
-// The commands that undo a selection of changes. They name revisions, so they mean the same when they are run later.
+// The command that undoes a selection of changes. It names revisions, so it means the same when it is run later.
 
-/**
- * The selected changes that one command undoes. Its users have no other change between its revisions.
- * @typedef {object} Run
- * @property {Set<?string>} users
- * @property {number} first
- * @property {number} last
- */
-
-/**
- * The words of each command. The newest changes are undone first.
- * @type {(listed: TimelineEntries, selected: Set<Entry>, filter: TimelineFilter) => string[][]}
- */
-function undoCommands(listed, selected, filter) {
+/** @type {(listed: TimelineEntries, selected: Entry[], filter: TimelineFilter) => string[]} The words of the command. */
+function undoCommand(listed, selected, filter) {
   const scope = filter.namespace ? `namespace/${filter.namespace}` : "-A";
+  const ranges = selectedRanges(listed.undoable, new Set(selected.flatMap((entry) => entry.revisions)));
+  const list = ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(",");
 
-  return selectedRuns(listed, selected).reverse().map(({ users, first, last }) => {
-    const flags = users.has(null) ? ["--all-users"] : [...users].map((user) => `--user=${shellWord(user)}`);
-    return ["pintle revert", shellWord(scope), ...flags, `--since revision=${first - 1}`, `--until revision=${last}`];
-  });
+  const deletion = selected.some(hasCreation) ? ["--delete-created"] : [];
+  return ["pintle revert", shellWord(scope), `--revisions ${list}`, ...deletion];
+}
+
+/** @type {(entry: Entry) => boolean} */
+function hasCreation(entry) {
+  return entry.first.action === "created";
 }
 
 /**
- * As few runs as possible, because a command keeps each field that was changed after its run.
- * @type {(listed: TimelineEntries, selected: Set<Entry>) => Run[]}
+ * A range ends only before a change that a command would undo, and that is not selected. So a burst stays short.
+ * @type {(undoable: number[], selected: Set<number>) => Array<[number, number]>}
  */
-function selectedRuns({ entries, omittedUntil }, selected) {
-  const skipped = entries.filter((entry) => !selected.has(entry));
-
-  /** @type {Run[]} */
-  const runs = [];
-  for (const { user, first, last } of [...selected].sort((a, b) => a.first.revision - b.first.revision)) {
-    const run = runs.at(-1);
-    const longer = run && { users: new Set([...run.users, user]), first: run.first, last: Math.max(run.last, last.revision) };
-
-    // A long burst may begin among the changes that are not listed.
-    if (longer && longer.first > omittedUntil && !skipped.some((entry) => reaches(longer, entry))) {
-      runs[runs.length - 1] = longer;
-    } else {
-      runs.push({ users: new Set([user]), first: first.revision, last: last.revision });
+function selectedRanges(undoable, selected) {
+  const ranges = [];
+  let isInRange = false;
+  for (const revision of undoable) {
+    if (selected.has(revision) && isInRange) {
+      ranges.at(-1)[1] = revision;
+    } else if (selected.has(revision)) {
+      ranges.push([revision, revision]);
     }
+    isInRange = selected.has(revision);
   }
-  return runs;
-}
-
-/** @type {(run: Run, entry: Entry) => boolean} Whether the command of a run may undo a change of an entry. */
-function reaches(run, { first, last }) {
-  const overlaps = first.revision <= run.last && last.revision >= run.first;
-  return overlaps && [...run.users].some((user) => isUndoneWith(first, user));
+  return ranges;
 }
 
 /**

@@ -24,23 +24,17 @@ const BURST_GAP_MS = 60_000;
  */
 
 /**
- * Changes with the same user, action and resource. A command for that user undoes no other change between them.
+ * Changes with the same user, action and resource.
  * @typedef {object} Entry
- * @property {?string} user The name for --user. `null` stands for an unknown user, whom only --all-users selects.
  * @property {Change} first
  * @property {Change} last
- * @property {number} count
+ * @property {number[]} revisions Those of all its changes.
  * @property {Change[]} changes The first ones.
  */
 
-/** @type {(change: Change, user: ?string) => boolean} Whether a command for a user undoes a change. */
-function isUndoneWith({ author, isByController }, user) {
-  return user === null ? !isByController : author?.user === user || author?.impersonator === user;
-}
-
-/** @type {(change: Change, user: ?string) => Entry} */
-function entryOf(change, user) {
-  return { user, first: change, last: change, count: 1, changes: [change] };
+/** @type {(change: Change) => Entry} */
+function entryOf(change) {
+  return { first: change, last: change, revisions: [change.revision], changes: [change] };
 }
 
 class TimelineEntries {
@@ -49,19 +43,20 @@ class TimelineEntries {
     this.open = new Map();
     /** @type {Entry[]} The newest ones, oldest first. */
     this.entries = [];
-    // The number of older changes, and the last revision of them.
+    // The number of older changes.
     this.omitted = 0;
-    this.omittedUntil = 0;
+    /** @type {number[]} The revisions of all changes that a command can undo, also of those that a filter hides. */
+    this.undoable = [];
   }
 
-  /** @type {(change: Change, user: ?string) => void} Takes the changes in the order of their revisions. */
-  add(change, user) {
+  /** @type {(change: Change) => void} Takes the changes in the order of their revisions. */
+  add(change) {
     const [resource] = change.object.split("/");
     const key = JSON.stringify([change.author?.user, change.author?.impersonator, change.isByController, change.action, resource]);
 
     for (const [openKey, burst] of this.open) {
-      // Nobody selects the changes of controllers, so their bursts may overlap.
-      const isInterrupted = openKey !== key && !burst.first.isByController && isUndoneWith(change, burst.user);
+      // Controllers do many things at once, so their bursts may overlap.
+      const isInterrupted = openKey !== key && !burst.first.isByController && change.author?.user === burst.first.author?.user;
       if (isInterrupted || change.time - burst.last.time > BURST_GAP_MS) {
         this.close(openKey);
       }
@@ -69,12 +64,12 @@ class TimelineEntries {
 
     const burst = this.open.get(key);
     if (!burst) {
-      this.open.set(key, entryOf(change, user));
+      this.open.set(key, entryOf(change));
       return;
     }
     burst.last = change;
-    burst.count += 1;
-    if (burst.count <= BURST_CHANGES_MAX) {
+    burst.revisions.push(change.revision);
+    if (burst.revisions.length <= BURST_CHANGES_MAX) {
       burst.changes.push(change);
     }
   }
@@ -90,10 +85,10 @@ class TimelineEntries {
     const burst = this.open.get(key);
     this.open.delete(key);
 
-    if (burst.count > BURST_CHANGES_MAX) {
+    if (burst.revisions.length > BURST_CHANGES_MAX) {
       this.entries.push(burst);
     } else {
-      this.entries.push(...burst.changes.map((change) => entryOf(change, burst.user)));
+      this.entries.push(...burst.changes.map(entryOf));
     }
     if (this.entries.length > 2 * TIMELINE_ENTRIES_MAX) {
       this.keepNewest();
@@ -103,8 +98,7 @@ class TimelineEntries {
   keepNewest() {
     this.entries.sort((a, b) => a.last.revision - b.last.revision);
     for (const entry of this.entries.splice(0, Math.max(0, this.entries.length - TIMELINE_ENTRIES_MAX))) {
-      this.omitted += entry.count;
-      this.omittedUntil = Math.max(this.omittedUntil, entry.last.revision);
+      this.omitted += entry.revisions.length;
     }
   }
 }

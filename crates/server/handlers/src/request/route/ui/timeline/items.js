@@ -4,8 +4,8 @@
 const OPEN_DIFF_LINES_MAX = 12;
 
 /** @type {(entry: Entry) => HTMLInputElement} */
-function entryCheckbox({ first, count }) {
-  const more = count > 1 ? `, and ${count - 1} more` : "";
+function entryCheckbox({ first, revisions }) {
+  const more = revisions.length > 1 ? `, and ${revisions.length - 1} more` : "";
   const ariaLabel = `Select revision ${first.revision}: ${first.object} ${first.action}${more}`;
   // Controllers follow by themselves when the cause of their changes is undone.
   return element("input", { type: "checkbox", ariaLabel, disabled: first.isByController });
@@ -13,7 +13,7 @@ function entryCheckbox({ first, count }) {
 
 /** @type {(entry: Entry, checkbox: HTMLInputElement) => HTMLElement} */
 function entryItem(entry, checkbox) {
-  return element("li", {}, checkbox, ...(entry.count > 1 ? burstParts(entry) : changeParts(entry.first)));
+  return element("li", {}, checkbox, ...(entry.revisions.length > 1 ? burstParts(entry) : changeParts(entry.first)));
 }
 
 /** @type {(change: Change) => Array<HTMLElement | ?string>} */
@@ -27,9 +27,9 @@ function changeParts(change) {
 }
 
 /** @type {(entry: Entry) => HTMLElement[]} */
-function burstParts({ first, last, count, changes }) {
+function burstParts({ first, last, revisions, changes }) {
   const [resource] = first.object.split("/");
-  const title = entryTitle(first, `${formatCount(count)} ${first.action === "changed" ? "times in " : ""}${resource}`);
+  const title = entryTitle(first, `${formatCount(revisions.length)} ${first.action === "changed" ? "times in " : ""}${resource}`);
   const facts = [`${historyTime(first)} to ${historyTime(last)}`, `revisions ${first.revision} to ${last.revision}`];
 
   const examples = changes.map((change) => element("div", {}, changeLink(change), ...change.diff.slice(0, OPEN_DIFF_LINES_MAX).map(historyLine)));

@@ -15,13 +15,9 @@ function emptyTimeline() {
   return { listed: new TimelineEntries(), hidden: 0, users: new Set(), notes: new Set() };
 }
 
-/**
- * The user or impersonator of a change whose name has a text. All that a command for this name undoes has the text
- * too, and so is listed.
- * @type {(change: Change, text: string) => ?string}
- */
-function matchingUser({ author }, text) {
-  return [author?.user, author?.impersonator].find((name) => name?.toLowerCase().includes(text.toLowerCase())) ?? null;
+/** @type {(change: Change, text: string) => boolean} Whether the name of its user or impersonator has a text. */
+function isByUser({ author }, text) {
+  return [author?.user, author?.impersonator].some((name) => name?.toLowerCase().includes(text.toLowerCase()));
 }
 
 /**
@@ -36,11 +32,13 @@ async function loadTimeline(filter, signal, reportProgress) {
 
   const timeline = emptyTimeline();
   for (;;) {
-    /** @type {{changes: Change[], notes: string[], reach: string, next: ?string}} */
+    /** @type {{changes: Change[], notes: string[], gaps: Array<{text: string, afterRevision: number}>, reach: string, next: ?string}} */
     const page = await getJson(`/debug/history?${query}`, { signal });
     const inPeriod = page.changes.filter((change) => change.justBefore < filter.until);
     addToTimeline(timeline, inPeriod, filter);
-    for (const note of page.notes) {
+    // The time before history begins is no loss on a new cluster, and `reach` says when that is.
+    const start = page.gaps.find((gap) => gap.afterRevision === 0);
+    for (const note of page.notes.filter((text) => text !== start?.text)) {
       timeline.notes.add(note);
     }
 
@@ -64,15 +62,18 @@ function addToTimeline(timeline, changes, filter) {
       timeline.users.add(change.author.user);
     }
 
-    const user = matchingUser(change, filter.user);
-    if (filter.user && user === null) {
+    if (!change.isByController) {
+      timeline.listed.undoable.push(change.revision);
+    }
+
+    if (filter.user && !isByUser(change, filter.user)) {
       if (!change.author && !isHidden) {
         timeline.notes.add("Some changes have no known user, and are left out.");
       }
     } else if (isHidden) {
       timeline.hidden += 1;
     } else {
-      timeline.listed.add(change, user);
+      timeline.listed.add(change);
     }
   }
 }

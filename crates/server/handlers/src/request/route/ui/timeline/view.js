@@ -8,6 +8,8 @@ let timelineFilter = { namespace: "", user: "", since: 0, until: Infinity, shows
 let timelineEntries = new TimelineEntries();
 /** @type {Map<Entry, HTMLInputElement>} The checkbox of each shown entry, oldest first. */
 let timelineBoxes = new Map();
+// A click on "Select all shown" also ends the typing of a filter, so it means the entries that are about to be loaded.
+let selectsAllOnLoad = false;
 
 /** @type {() => Entry[]} */
 function selectedEntries() {
@@ -41,17 +43,19 @@ async function reloadTimeline() {
     });
     signal.throwIfAborted();
     showEntries(timeline.listed, timelineNote(timeline));
+    checkAllChanges(selectsAllOnLoad);
     byId("timeline-users").replaceChildren(...[...timeline.users].sort().map((value) => element("option", { value })));
   } catch (error) {
     if (signal.aborted) return;
     showEntries(new TimelineEntries(), error.message);
   }
   progress.hidden = true;
+  selectsAllOnLoad = false;
 }
 
 /** @type {(timeline: Timeline) => string} */
 function timelineNote({ listed, hidden, notes }) {
-  const sentences = [];
+  const sentences = [`Loaded at ${formatClock(new Date())} UTC.`];
   if (listed.entries.length === 0) {
     sentences.push("No known change matches the filters.");
   } else if (listed.omitted > 0) {
@@ -70,27 +74,30 @@ function showEntries(listed, note) {
 
   byId("timeline-note").textContent = note;
   byId("timeline").replaceChildren(...[...timelineBoxes].map(([entry, box]) => entryItem(entry, box)).reverse());
-  showUndoCommands();
+  showUndoCommand();
 }
 
 /** @type {() => void} */
-function showUndoCommands() {
+function showUndoCommand() {
   const selected = selectedEntries();
-  const count = selected.reduce((sum, entry) => sum + entry.count, 0);
+  const count = selected.reduce((sum, entry) => sum + entry.revisions.length, 0);
 
-  const sentences = ["Each command prints a plan. Add --apply to carry it out. A run of Helm needs all of its changes."];
-  if (selected.some((entry) => entry.first.action === "created")) {
-    sentences.push("New objects stay, unless you add --delete-created, which deletes them.");
+  const sentences = [
+    `Selected changes: ${formatCount(count)}.`,
+    "The command prints a plan. Add --apply to carry it out.",
+    "A field keeps the value of a later change that is not selected. A run of Helm needs all of its changes.",
+  ];
+  if (selected.some(hasCreation)) {
+    sentences.push("Created objects are deleted, unless data would go with them.");
   }
-  sentences.push(`Selected changes: ${formatCount(count)}.`);
   byId("undo-note").textContent = count > 0 ? sentences.join(" ") : "Select changes to get the command that undoes them.";
 
   const { omitted } = timelineEntries;
-  const warning = `The commands leave out ${formatCount(omitted)} older changes, which are not shown. Set "Until" to reach them.`;
+  const warning = `The command will leave out ${formatCount(omitted)} older changes, which are not shown. Set "Until" to reach them.`;
   byId("undo-warning").textContent = count > 0 && omitted > 0 ? warning : "";
 
-  const commands = undoCommands(timelineEntries, new Set(selected), timelineFilter);
-  byId("undo-commands").replaceChildren(...commands.map(commandLine));
+  const command = count > 0 ? [commandLine(undoCommand(timelineEntries, selected, timelineFilter))] : [];
+  byId("undo-commands").replaceChildren(...command);
 }
 
 /**
@@ -103,14 +110,20 @@ function commandLine(words) {
 
 /** @type {(isSelected: boolean) => void} */
 function selectAllChanges(isSelected) {
+  selectsAllOnLoad = isSelected && (location.hash !== timelineAddress || !byId("timeline-progress").hidden);
+  checkAllChanges(isSelected);
+}
+
+/** @type {(isSelected: boolean) => void} */
+function checkAllChanges(isSelected) {
   for (const box of timelineBoxes.values()) {
     box.checked = isSelected && !box.disabled;
   }
-  showUndoCommands();
+  showUndoCommand();
 }
 
 byId("timeline-reload").addEventListener("click", reloadTimeline);
-byId("timeline").addEventListener("change", showUndoCommands);
+byId("timeline").addEventListener("change", showUndoCommand);
 byId("timeline-all").addEventListener("click", () => selectAllChanges(true));
 byId("timeline-none").addEventListener("click", () => selectAllChanges(false));
 

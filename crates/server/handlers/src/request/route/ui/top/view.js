@@ -54,9 +54,23 @@ function refreshTop(_state, isShown) {
   }
 }
 
-byId("top-choice").addEventListener("change", () => {
+// The choice is in the address: #top?view=clients&window=60&by=user
+function readTopChoice() {
+  byId("top-link").href = location.hash;
+  const parameters = parametersInAddress();
+  for (const input of byId("top-choice").querySelectorAll("input")) {
+    const isChosen = parameters.getAll(input.name).includes(input.value);
+    // A group of radio buttons keeps its choice if the address has none that it knows.
+    if (isChosen || (input.type === "checkbox" && parameters.has("view"))) {
+      input.checked = isChosen;
+    }
+  }
   showTopChoice();
   pollTop();
+}
+
+byId("top-choice").addEventListener("change", () => {
+  location.hash = `top?${new URLSearchParams([...topChoice()].map(([name, value]) => [name, String(value)]))}`;
 });
 showTopChoice();
-views.set("top", { refresh: refreshTop });
+views.set("top", { refresh: refreshTop, navigate: readTopChoice });
