@@ -1,6 +1,7 @@
 //! Members: list, status, leadership and changes.
 
 use crate::support::{json_output, start_members};
+use pintle_testkit::eventually;
 use pintle_tests::Directory;
 use pintle_tests::member::{Plan, ctl, start_single};
 
@@ -106,8 +107,12 @@ async fn status_of_the_cluster_needs_no_quorum() {
     defrag.assert_failure("help: `pintle ctl endpoint status --cluster`");
     assert_eq!(defrag.stdout, "");
 
-    let status = ctl(&["--endpoints", survivor, "endpoint", "status"]).await.assert_success();
-    assert!(status.contains("etcdserver: no leader"), "{status}");
+    // The survivor names its last leader until its election timer runs out.
+    let has_no_leader = async || {
+        let status = ctl(&["--endpoints", survivor, "endpoint", "status"]).await.assert_success();
+        if status.contains("etcdserver: no leader") { Ok(()) } else { Err(status) }
+    };
+    eventually!(has_no_leader().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
