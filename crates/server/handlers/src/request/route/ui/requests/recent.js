@@ -82,6 +82,9 @@ function rejectionReason(trace) {
 
   const rejecting = steps.findLast((step) => step.verdict === "rejected");
   if (!rejecting) return message ?? response?.name ?? "";
+  // The message about a Secret is hidden, and then does not name the policy or webhook.
+  const [, name] = /^(?:policy|webhook) (\S+)/.exec(rejecting.name) ?? [];
+  if (message && name && !message.includes(name)) return `${rejecting.stage}: ${rejecting.name}: ${message}`;
   if (message) return `${rejecting.stage}: ${message}`;
   return [rejecting.stage, rejecting.name, ...rejecting.notes.slice(0, 1)].join(": ");
 }

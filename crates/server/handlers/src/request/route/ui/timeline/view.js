@@ -88,7 +88,7 @@ function showUndoCommand() {
     "A field keeps the value of a later change that is not selected. A run of Helm needs all of its changes.",
   ];
   if (selected.some(hasCreation)) {
-    sentences.push("Created objects are deleted, unless data would go with them.");
+    sentences.push("Created objects are deleted, unless they hold data, or have a later change that is not selected.");
   }
   byId("undo-note").textContent = count > 0 ? sentences.join(" ") : "Select changes to get the command that undoes them.";
 
