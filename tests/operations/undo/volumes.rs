@@ -139,13 +139,52 @@ async fn reverted_workload_waits_for_a_claim_that_somebody_else_has_deleted() {
     delete_unprotected(dev, &format!("{CLAIMS}/data-db-1")).await;
 
     let line = format!("revert --user ci --since {since} --apply");
-    let advised = "undelete pvc/data-db-1 -n default --rebind-volumes";
-    assert_has(&run_with_difference(dev, &line).await, &[advised]);
+    let output = run_with_difference(dev, &line).await;
+    let advised = output
+        .split('`')
+        .nth(1)
+        .unwrap()
+        .strip_prefix("pintle ")
+        .unwrap()
+        .split(" --kubeconfig")
+        .next()
+        .unwrap();
+    assert!(advised.starts_with("undelete pvc/data-db-1 -n default --at revision="), "{output}");
     assert_eq!(dev.ok("GET", SET, "").await["spec"]["replicas"].as_int(), Some(1));
 
-    run(dev, &format!("{advised} --apply")).await;
+    run(dev, advised).await;
     run(dev, &line).await;
     assert_eq!(dev.ok("GET", SET, "").await["spec"]["replicas"].as_int(), Some(2));
+}
+
+#[tokio::test]
+async fn saved_plan_waits_for_a_claim_that_was_deleted_since() {
+    let dev = &mut start_dev().await;
+    create_database(dev, 1, json!({}), "Retain").await;
+    delete(dev, SET).await;
+    let directory = Directory::new();
+    let plan = directory.path().join("plan.json").display().to_string();
+    run(dev, &format!("undelete sts/db --save-plan {plan}")).await;
+
+    delete_unprotected(dev, &format!("{CLAIMS}/data-db-0")).await;
+    assert_has(
+        &run_with_difference(dev, &format!("undelete --plan {plan} --apply")).await,
+        &["its claim data-db-0 was deleted"],
+    );
+    assert_eq!(dev.status("GET", SET, "").await, 404);
+}
+
+#[tokio::test]
+async fn claim_waits_for_the_undelete_of_its_retained_volume() {
+    let dev = &mut start_dev().await;
+    create_database(dev, 1, json!({}), "Retain").await;
+    delete_unprotected(dev, &format!("{CLAIMS}/data-db-0")).await;
+    delete_unprotected(dev, &format!("{VOLUMES}/disk-0")).await;
+
+    let line = "undelete pvc/data-db-0 --rebind-volumes --apply";
+    assert_has(&run_with_difference(dev, line).await, &["`pintle undelete pv/disk-0 "]);
+    run(dev, "undelete pv/disk-0 --apply").await;
+    assert_has(&run(dev, line).await, &["with its retained volume disk-0"]);
 }
 
 #[tokio::test]

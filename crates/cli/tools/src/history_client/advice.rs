@@ -20,6 +20,11 @@ impl Advice {
         self.of_source += &format!(" {flag} {}", shell_word(value));
     }
 
+    /// Whether each command gets the user's `--at`.
+    pub(crate) fn has_moment(&self) -> bool {
+        self.of_source.contains(" --at ")
+    }
+
     /// `arguments` must have each text of others as a [`shell_word`].
     pub(crate) fn pintle(&self, arguments: &str) -> String {
         format!("`pintle {arguments}{}{}`", self.of_cluster, self.of_source)

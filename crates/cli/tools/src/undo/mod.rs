@@ -207,13 +207,14 @@ async fn run(
     let target = Target::new(client, args);
     work.also_missing = missing::find(target, findings.removed, &work.steps).await;
 
-    let selected = work.clone();
+    let mut selected = work.clone();
     let mut plan = plan::make(target, &mut work, findings.dependents, None).await.map_err(failed)?;
     plan.refusal = findings.refusal.or(plan.refusal);
 
     match (&args.save_plan, findings.fixed_flags) {
         _ if plan.refusal.is_some() || args.apply => {}
         (Some(path), _) => {
+            selected.claims.add_live(target, &plan.claims).await.map_err(failed)?;
             PlanFile::save(path, target, selected, &work.steps).await?;
             work.notes
                 .add_remark(format!("The plan is saved. --plan {} --apply carries it out.", path.display()));
@@ -250,7 +251,7 @@ async fn run_file(path: &Path, source: &SourceArgs, args: &UndoArgs) -> Result<(
 
 /// Writes only with `--apply`.
 async fn carry_out(target: Target<'_>, mut work: Work, plan: Plan) -> Result<(), Failure> {
-    let Plan { skipped, mut refusal, mut retained } = plan;
+    let Plan { skipped, mut refusal, mut retained, .. } = plan;
     let steps = &mut work.steps;
     deletions::hold_back(target, steps, &skipped);
 

@@ -6,6 +6,7 @@
 use super::step::{Action, Former, Step};
 use super::{StepError, Target, rules};
 use crate::api_client::segment;
+use crate::history_client::shell_word;
 use http::{Method, StatusCode};
 use pintle_meta::{Object, Value};
 use std::collections::HashMap;
@@ -124,10 +125,19 @@ pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value
     }
 
     let path = path_of(&name)?;
+    let was_retained =
+        claim.former_volume.as_ref().is_some_and(|volume| volume.object.text_at(&RECLAIM_POLICY) == "Retain");
     let disk = match target.get(&path).await {
         Err(error) if error.has_code(StatusCode::FORBIDDEN) => Disk::Unknown(format!(
             "you may not read the volume {name}, which may be another one now; ask an administrator"
         )),
+        Ok(None) if was_retained && !restored.iter().any(|volume| volume.name() == name) => {
+            // An empty claim would be in the way of the disk, which has probably outlived its volume.
+            let command = target.advice.pintle(&format!("undelete {}", shell_word(&format!("pv/{name}"))));
+            Disk::Unknown(format!(
+                "its retained volume {name} is deleted; if the disk still exists, first run {command}"
+            ))
+        }
         other => {
             let volume = other?.or_else(|| restored.iter().find(|volume| volume.name() == name).cloned());
             Disk::find(

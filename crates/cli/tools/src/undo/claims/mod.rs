@@ -10,7 +10,7 @@ pub(super) use stored::{StoredClaim, StoredClaims, read_removed, read_volumes, s
 use super::rules::{self, Phase};
 use super::step::Former;
 use super::volumes::VOLUME_NAME;
-use pintle_meta::{Object, Value};
+use pintle_meta::{Object, ObjectMut, Value};
 
 /// Whether it is a claim whose data should outlive a Pod.
 pub(super) fn has_data(former: &Former) -> bool {
@@ -32,6 +32,17 @@ fn is_ephemeral(claim: &Value) -> bool {
             && claim.name().starts_with(&format!("{pod}-"))
             && !claim.name().ends_with(&format!("-{pod}"))
     })
+}
+
+/// A StatefulSet deletes a claim by giving it to the Pod that it scales away. The claim comes back without that owner.
+pub(super) fn release_from_pod(former: &mut Former) {
+    let claim = &former.object;
+    let is_its_pod = |owner: &Value| {
+        owner.kind() == "Pod" && claim.name().ends_with(&format!("-{}", owner.text_at(&["name"])))
+    };
+    if former.is("PersistentVolumeClaim") && claim.owner_references().iter().any(is_its_pod) {
+        former.object.remove_meta("ownerReferences");
+    }
 }
 
 /// Whether an object of this kind can start Pods with claims, also through a controller or an operator.

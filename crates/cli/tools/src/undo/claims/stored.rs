@@ -1,15 +1,15 @@
 //! The claims that the workloads of an undo had, and the volumes that those claims had.
 
-use super::{has_data, is_used_by, may_use_claims, names_claims};
+use super::{has_data, is_bound_for_good, is_used_by, may_use_claims, names_claims};
 use crate::history_client::{HistoryClient, Notes, at, since};
 use crate::undo::removals::{former_of, parse_object, read_changes};
 use crate::undo::step::{Action, Former, Step};
-use crate::undo::volumes::VOLUME_NAME;
+use crate::undo::volumes::{self, VOLUME_NAME};
 use crate::undo::{NO_NAMESPACE, StepError, Target, Work, rules};
 use futures_util::{StreamExt, stream};
 use http::StatusCode;
 use pintle_command::failure::Failure;
-use pintle_meta::Object;
+use pintle_meta::{Object, Value};
 use pintle_reports::history::{ChangeAction, DeletedReport, When};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
@@ -20,7 +20,7 @@ const READS_AT_ONCE: usize = 2;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(in crate::undo) struct StoredClaims {
-    /// From history, only those that were deleted since. The others are as they were.
+    /// From history, only those that were deleted since. A saved plan has the others too.
     pub(in crate::undo) stored: Vec<StoredClaim>,
     /// Whether history may lack the deletion of a claim.
     pub(in crate::undo) is_incomplete: bool,
@@ -33,6 +33,35 @@ pub(in crate::undo) struct StoredClaim {
     pub(in crate::undo) volume: Option<Former>,
     /// The revisions at which it existed.
     pub(in crate::undo) revisions: Range<u64>,
+}
+
+impl StoredClaims {
+    /// Adds claims that exist, with their volumes, for a plan that is saved. They may be gone when it is applied.
+    pub(in crate::undo) async fn add_live(
+        &mut self,
+        target: Target<'_>,
+        claims: &[Value],
+    ) -> Result<(), StepError> {
+        let former = |mut object: Value, kind: &str, plural: &str| {
+            // The items of a list have no type.
+            rules::set(&mut object, &["apiVersion"], "v1".into());
+            rules::set(&mut object, &["kind"], kind.to_owned().into());
+            Former { object, plural: plural.to_owned(), is_custom: false, namespace: None }
+        };
+
+        for claim in claims.iter().filter(|claim| is_bound_for_good(claim)) {
+            let volume = match target.get(&volumes::path_of(claim.text_at(&VOLUME_NAME))?).await {
+                Err(error) if error.has_code(StatusCode::FORBIDDEN) => None,
+                other => other?,
+            };
+            self.stored.push(StoredClaim {
+                former: former(claim.clone(), "PersistentVolumeClaim", "persistentvolumeclaims"),
+                volume: volume.map(|volume| former(volume, "PersistentVolume", "persistentvolumes")),
+                revisions: 0..u64::MAX,
+            });
+        }
+        Ok(())
+    }
 }
 
 impl StoredClaim {

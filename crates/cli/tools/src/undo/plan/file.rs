@@ -17,8 +17,9 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-/// Format 1 is that of release 0.4. Its steps don't have the UIDs of their namespaces.
-const FORMAT: u32 = 2;
+/// Format 1 is that of release 0.4. Its steps don't have the UIDs of their namespaces. Format 2, of release 0.5, lacks the
+/// claims that its workloads had.
+const FORMAT: u32 = 3;
 const SYSTEM_NAMESPACE: &str = "/api/v1/namespaces/kube-system";
 /// A plan has the values of Secrets.
 const ONLY_OWNER: u32 = 0o600;
@@ -82,6 +83,7 @@ impl PlanFile {
         if file.format == 1 {
             file.add_namespaces();
         }
+        file.work.claims.is_incomplete |= file.format < 3;
         Ok(file)
     }
 

@@ -15,7 +15,7 @@ mod waiting;
 pub(super) use collected::Dependents;
 pub(super) use file::PlanFile;
 
-use super::claims::LiveClaims;
+use super::claims::{self, LiveClaims};
 use super::helm::Record;
 use super::rules::{self, Phase};
 use super::step::{Action, Progress, Step};
@@ -43,6 +43,8 @@ pub(super) struct Plan {
     pub(super) refusal: Option<Failure>,
     /// The volumes that an earlier run has retained.
     pub(super) retained: Vec<String>,
+    /// The claims of the touched namespaces.
+    pub(super) claims: Vec<Value>,
 }
 
 /// Completes the steps, and sorts them into the order in which they are carried out. `dependents` are those of the new
@@ -57,6 +59,10 @@ pub(super) async fn make(
     let steps = &mut work.steps;
     let titles = &target.args.choices.skip;
     let mut skipped = leave_out(steps, titles);
+    steps
+        .iter_mut()
+        .filter(|step| step.is_restored())
+        .for_each(|step| claims::release_from_pod(&mut step.former));
     leave_to_controllers(steps);
     free_addresses_first(steps);
     let contested = adoption::contested_owners(target, steps).await?;
@@ -96,7 +102,12 @@ pub(super) async fn make(
         dry_runs::creates_and_deletions(target, steps).await;
     }
     let unprotected = retention::refusal(target, steps, &live.hidden).await;
-    Ok(Plan { skipped, refusal: unreadable.or(recreated).or(unprotected), retained: retention.earlier })
+    Ok(Plan {
+        skipped,
+        refusal: unreadable.or(recreated).or(unprotected),
+        retained: retention.earlier,
+        claims: live.claims,
+    })
 }
 
 /// A removed object stays in the plan, so that its dependents are skipped with it. The others are returned.

@@ -42,9 +42,7 @@ pub(super) async fn hold_back(
             && !rows.iter().any(|claim| needs(step, &outcome, &claim.object, live));
         let cause = match lost.iter().find(had) {
             Some(Lost { claim, problem, .. }) => format!("its claim {} {problem}", claim.name()),
-            None if is_unknown => {
-                "history does not show whether its claims are still those that it had".to_owned()
-            }
+            None if is_unknown => "it is unknown whether its claims are still those that it had".to_owned(),
             None => continue,
         };
 
@@ -137,11 +135,14 @@ async fn problem_of(
     successor: Option<&Value>,
 ) -> Result<Option<String>, StepError> {
     let claim = &stored.former.object;
-    let Some(successor) = successor else {
-        let object = object_arguments(&format!("pvc/{}", claim.name()), claim.namespace());
-        let command = target.advice.pintle(&format!("undelete {object} --rebind-volumes"));
-        return Ok(Some(format!("was deleted, so first run {command}")));
-    };
+    // The last claim that had this name may be a later one.
+    let is_from_history = stored.revisions.end < u64::MAX && !target.advice.has_moment();
+    let moment =
+        if is_from_history { format!(" --at revision={}", stored.revisions.end - 1) } else { String::new() };
+    let object = object_arguments(&format!("pvc/{}", claim.name()), claim.namespace());
+    let command = target.advice.pintle(&format!("undelete {object}{moment} --rebind-volumes --apply"));
+
+    let Some(successor) = successor else { return Ok(Some(format!("was deleted, so first run {command}"))) };
     if successor.uid() == claim.uid() {
         return Ok(None);
     }
@@ -155,5 +156,5 @@ async fn problem_of(
     };
     let is_back = Disk::find(claim, stored.volume.as_ref(), Some(successor), volume.as_ref()) == Disk::Bound;
     Ok((!is_back)
-        .then(|| format!("was created again, and is not bound to the disk that its volume {name} had")))
+        .then(|| format!("was created again, without the disk that it had; if you don't need the new claim, delete it, and run {command}")))
 }

@@ -60,7 +60,7 @@ pub struct RevertArgs {
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Moment::parse)]
     until: Option<Moment>,
     /// Undo exactly the changes with these revisions, by any user: 8812,8820-8831
-    #[arg(long, value_name = "LIST", value_parser = Revisions::parse)]
+    #[arg(long, value_name = "LIST", value_parser = Revisions::parse, hide_short_help = true)]
     #[arg(conflicts_with_all = ["since", "until", "user", "field_manager"])]
     revisions: Option<Revisions>,
     /// Undo only the changes of this user, as `pintle history` names it; may be repeated

@@ -48,13 +48,10 @@ pub(super) fn make(
     }
 
     let scale_downs = scale_downs(with_role(Role::Selected))?;
-    let (indexes, mut removals): (Vec<usize>, Vec<Removal>) = removals_in(changes)?.into_iter().unzip();
+    let (indexes, removals): (Vec<usize>, Vec<Removal>) = removals_in(changes)?.into_iter().unzip();
     let mut roots = Vec::new();
-    for (position, removal) in removals.iter_mut().enumerate() {
+    for (position, removal) in removals.iter().enumerate() {
         let went_with_its_pod = scale_downs.iter().any(|scale_down| scale_down.has_removed(removal));
-        if went_with_its_pod {
-            removal.former.object.remove_meta("ownerReferences");
-        }
         if went_with_its_pod || roles[indexes[position]] == Role::Selected {
             roots.push(position);
         }
