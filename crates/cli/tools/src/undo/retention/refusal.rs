@@ -77,10 +77,10 @@ async fn dangerous_write<'a>(target: Target<'_>, steps: &'a [Step], namespace: &
         return Some(direct);
     }
 
-    // If the owners can't be read, each custom object may be one.
+    // If the owners can't be read, each custom object that exists may be one.
     match owners_in(target, namespace).await {
         Ok(owners) => writes.find(|step| step.live.as_ref().is_some_and(|live| owners.contains(live.uid()))),
-        Err(_) => writes.find(|step| step.former.is_custom),
+        Err(_) => writes.find(|step| step.former.is_custom && step.live.is_some()),
     }
 }
 
