@@ -90,14 +90,19 @@ impl UndoCommand {
         }
     }
 
+    /// Whether the deletion of this Namespace is all there is to undo. If the list has its creation too, a revert would undo both,
+    /// and bring nothing back.
+    fn needs_only_undelete(&self, deleted: &str, args: &HistoryArgs) -> bool {
+        let period = self.by_object.get(&(String::new(), deleted.to_owned()));
+        !args.all_namespaces && period.is_some_and(|period| period.has_creation || self.by_object.len() == 1)
+    }
+
     /// `is_list` is false for the changes of one object.
     pub(super) fn lines(&self, client: &HistoryClient, args: &HistoryArgs, is_list: bool) -> Vec<String> {
         let Some(all) = self.all else { return Vec::new() };
-        // A revert of the whole list would also undo the creation of the namespace, and bring nothing back.
-        let is_shown = |deleted: &&String| {
-            !is_list || (!args.all_namespaces && **deleted == format!("namespaces/{}", client.namespace))
-        };
-        if let Some(deleted) = self.deleted_namespace.as_ref().filter(is_shown) {
+        if let Some(deleted) =
+            self.deleted_namespace.as_ref().filter(|deleted| self.needs_only_undelete(deleted, args))
+        {
             let command = client.advice.pintle(&format!("undelete {}", shell_word(deleted)));
             return vec![format!("To bring the namespace back: {command}")];
         }
