@@ -30,7 +30,7 @@ pub(crate) use gate::Gate;
 /// A filter of nextest that matches every test.
 const ALL_TESTS: &str = "all()";
 const ALL_SUITES: &str = "all";
-const TEST_ADVICE: &str = "run a failed test alone with `cargo verify NAME`";
+const TEST_ADVICE: &str = "the list of failed tests above has a command for each";
 
 /// Flags of `cargo verify`.
 #[derive(clap::Args)]

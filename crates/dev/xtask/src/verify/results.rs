@@ -109,9 +109,9 @@ impl fmt::Display for Results {
 
         let mut failed = self.with(&Verdict::Failed).peekable();
         if failed.peek().is_some() {
-            writeln!(f, "\nFailed tests:")?;
+            writeln!(f, "\nFailed tests, each with the command that runs it alone:")?;
         }
-        failed.try_for_each(|test| writeln!(f, "    FAILED {} {}", test.program, test.name))
+        failed.try_for_each(|test| writeln!(f, "    FAILED in {}: cargo verify {}", test.program, test.name))
     }
 }
 
@@ -139,6 +139,6 @@ mod tests {
             "{printed}"
         );
         assert!(printed.contains("\n        1  install etcd\n"), "{printed}");
-        assert!(printed.ends_with("Failed tests:\n    FAILED api wrong\n"), "{printed}");
+        assert!(printed.ends_with("runs it alone:\n    FAILED in api: cargo verify wrong\n"), "{printed}");
     }
 }
