@@ -20,6 +20,7 @@ function hasCreation(entry) {
  * @type {(undoable: number[], selected: Set<number>) => Array<[number, number]>}
  */
 function selectedRanges(undoable, selected) {
+  /** @type {Array<[number, number]>} */
   const ranges = [];
   let isInRange = false;
   for (const revision of undoable) {
